@@ -36,6 +36,7 @@ var manual = []struct {
 	{"volumes", Options{Nodes: 1, Sample: "volumes"},
 		[]string{"tasks/volumes", "tasks/resize", "tasks/snapshots#bitmaps"}},
 	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
+	{"encryption", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/encrypt"}},
 	{"undo", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/backup#undo"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/replace-disk#size"}},

@@ -50,6 +50,9 @@ func Restore(ctx context.Context, a admin.Session, o Restoration) error {
 		if err == nil {
 			err = othersAreGone(ctx, a, id, s, false, o.DespitePoints)
 		}
+		if err == nil {
+			err = identity.WriteVolumeKeys(dir, authority.VolumeKeys)
+		}
 		if err != nil {
 			return errors.Join(err, os.RemoveAll(dir))
 		}

@@ -1683,6 +1683,47 @@ func (s *tierService) SetPolicy(ctx context.Context, q *v1.SetTierPolicyRequest)
 	return call(ctx, s.conn, "/holdfast.v1.TierService/SetPolicy", q, new(v1.SetTierPolicyResponse))
 }
 
+// VolumeKeyService is a client of holdfast.v1.VolumeKeyService.
+type VolumeKeyService interface {
+	List(ctx context.Context, q *v1.ListVolumeKeysRequest) (*v1.ListVolumeKeysResponse, error)
+	Rotate(ctx context.Context, q *v1.RotateVolumeKeyRequest) (*v1.RotateVolumeKeyResponse, error)
+	RenewRecovery(ctx context.Context, q *v1.RenewRecoveryKeyRequest) (*v1.RenewRecoveryKeyResponse, error)
+	Unlock(ctx context.Context, q *v1.UnlockVolumeRequest) (*v1.UnlockVolumeResponse, error)
+	BeginCopy(ctx context.Context, q *v1.BeginEncryptedCopyRequest) (*v1.BeginEncryptedCopyResponse, error)
+	FinishCopy(ctx context.Context, q *v1.FinishEncryptedCopyRequest) (*v1.FinishEncryptedCopyResponse, error)
+}
+
+// NewVolumeKeyService takes the arguments of [NewConn].
+func NewVolumeKeyService(client connect.HTTPClient, url string, options ...connect.ClientOption) VolumeKeyService {
+	return &volumeKeyService{NewConn(client, url, options...)}
+}
+
+type volumeKeyService struct{ conn Conn }
+
+func (s *volumeKeyService) List(ctx context.Context, q *v1.ListVolumeKeysRequest) (*v1.ListVolumeKeysResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeKeyService/List", q, new(v1.ListVolumeKeysResponse))
+}
+
+func (s *volumeKeyService) Rotate(ctx context.Context, q *v1.RotateVolumeKeyRequest) (*v1.RotateVolumeKeyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeKeyService/Rotate", q, new(v1.RotateVolumeKeyResponse))
+}
+
+func (s *volumeKeyService) RenewRecovery(ctx context.Context, q *v1.RenewRecoveryKeyRequest) (*v1.RenewRecoveryKeyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeKeyService/RenewRecovery", q, new(v1.RenewRecoveryKeyResponse))
+}
+
+func (s *volumeKeyService) Unlock(ctx context.Context, q *v1.UnlockVolumeRequest) (*v1.UnlockVolumeResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeKeyService/Unlock", q, new(v1.UnlockVolumeResponse))
+}
+
+func (s *volumeKeyService) BeginCopy(ctx context.Context, q *v1.BeginEncryptedCopyRequest) (*v1.BeginEncryptedCopyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeKeyService/BeginCopy", q, new(v1.BeginEncryptedCopyResponse))
+}
+
+func (s *volumeKeyService) FinishCopy(ctx context.Context, q *v1.FinishEncryptedCopyRequest) (*v1.FinishEncryptedCopyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeKeyService/FinishCopy", q, new(v1.FinishEncryptedCopyResponse))
+}
+
 // DiskService is a client of holdfast.v1.DiskService.
 type DiskService interface {
 	List(ctx context.Context, q *v1.ListDisksRequest) (*v1.ListDisksResponse, error)

@@ -2705,6 +2705,72 @@ func (UnimplementedTierServiceHandler) SetPolicy(context.Context, *connect.Reque
 	return nil, unimplemented("holdfast.v1.TierService.SetPolicy")
 }
 
+// The names of holdfast.v1.VolumeKeyService and its procedures.
+const (
+	VolumeKeyServiceName                   = "holdfast.v1.VolumeKeyService"
+	VolumeKeyServiceListProcedure          = "/holdfast.v1.VolumeKeyService/List"
+	VolumeKeyServiceRotateProcedure        = "/holdfast.v1.VolumeKeyService/Rotate"
+	VolumeKeyServiceRenewRecoveryProcedure = "/holdfast.v1.VolumeKeyService/RenewRecovery"
+	VolumeKeyServiceUnlockProcedure        = "/holdfast.v1.VolumeKeyService/Unlock"
+	VolumeKeyServiceBeginCopyProcedure     = "/holdfast.v1.VolumeKeyService/BeginCopy"
+	VolumeKeyServiceFinishCopyProcedure    = "/holdfast.v1.VolumeKeyService/FinishCopy"
+)
+
+// VolumeKeyServiceHandler answers the calls of holdfast.v1.VolumeKeyService.
+type VolumeKeyServiceHandler interface {
+	List(context.Context, *connect.Request[v1.ListVolumeKeysRequest]) (*connect.Response[v1.ListVolumeKeysResponse], error)
+	Rotate(context.Context, *connect.Request[v1.RotateVolumeKeyRequest]) (*connect.Response[v1.RotateVolumeKeyResponse], error)
+	RenewRecovery(context.Context, *connect.Request[v1.RenewRecoveryKeyRequest]) (*connect.Response[v1.RenewRecoveryKeyResponse], error)
+	Unlock(context.Context, *connect.Request[v1.UnlockVolumeRequest]) (*connect.Response[v1.UnlockVolumeResponse], error)
+	BeginCopy(context.Context, *connect.Request[v1.BeginEncryptedCopyRequest]) (*connect.Response[v1.BeginEncryptedCopyResponse], error)
+	FinishCopy(context.Context, *connect.Request[v1.FinishEncryptedCopyRequest]) (*connect.Response[v1.FinishEncryptedCopyResponse], error)
+}
+
+// NewVolumeKeyServiceHandler returns the path of the service, and what serves it.
+func NewVolumeKeyServiceHandler(h VolumeKeyServiceHandler, options ...connect.HandlerOption) (string, http.Handler) {
+	s := newService(VolumeKeyServiceName, options)
+	s.handlers[VolumeKeyServiceListProcedure] = connect.NewUnaryHandler(
+		VolumeKeyServiceListProcedure, h.List, s.optionsOf("List", connect.IdempotencyNoSideEffects))
+	s.handlers[VolumeKeyServiceRotateProcedure] = connect.NewUnaryHandler(
+		VolumeKeyServiceRotateProcedure, h.Rotate, s.optionsOf("Rotate", connect.IdempotencyUnknown))
+	s.handlers[VolumeKeyServiceRenewRecoveryProcedure] = connect.NewUnaryHandler(
+		VolumeKeyServiceRenewRecoveryProcedure, h.RenewRecovery, s.optionsOf("RenewRecovery", connect.IdempotencyUnknown))
+	s.handlers[VolumeKeyServiceUnlockProcedure] = connect.NewUnaryHandler(
+		VolumeKeyServiceUnlockProcedure, h.Unlock, s.optionsOf("Unlock", connect.IdempotencyUnknown))
+	s.handlers[VolumeKeyServiceBeginCopyProcedure] = connect.NewUnaryHandler(
+		VolumeKeyServiceBeginCopyProcedure, h.BeginCopy, s.optionsOf("BeginCopy", connect.IdempotencyUnknown))
+	s.handlers[VolumeKeyServiceFinishCopyProcedure] = connect.NewUnaryHandler(
+		VolumeKeyServiceFinishCopyProcedure, h.FinishCopy, s.optionsOf("FinishCopy", connect.IdempotencyUnknown))
+	return "/" + VolumeKeyServiceName + "/", s
+}
+
+// UnimplementedVolumeKeyServiceHandler refuses each call.
+type UnimplementedVolumeKeyServiceHandler struct{}
+
+func (UnimplementedVolumeKeyServiceHandler) List(context.Context, *connect.Request[v1.ListVolumeKeysRequest]) (*connect.Response[v1.ListVolumeKeysResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeKeyService.List")
+}
+
+func (UnimplementedVolumeKeyServiceHandler) Rotate(context.Context, *connect.Request[v1.RotateVolumeKeyRequest]) (*connect.Response[v1.RotateVolumeKeyResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeKeyService.Rotate")
+}
+
+func (UnimplementedVolumeKeyServiceHandler) RenewRecovery(context.Context, *connect.Request[v1.RenewRecoveryKeyRequest]) (*connect.Response[v1.RenewRecoveryKeyResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeKeyService.RenewRecovery")
+}
+
+func (UnimplementedVolumeKeyServiceHandler) Unlock(context.Context, *connect.Request[v1.UnlockVolumeRequest]) (*connect.Response[v1.UnlockVolumeResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeKeyService.Unlock")
+}
+
+func (UnimplementedVolumeKeyServiceHandler) BeginCopy(context.Context, *connect.Request[v1.BeginEncryptedCopyRequest]) (*connect.Response[v1.BeginEncryptedCopyResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeKeyService.BeginCopy")
+}
+
+func (UnimplementedVolumeKeyServiceHandler) FinishCopy(context.Context, *connect.Request[v1.FinishEncryptedCopyRequest]) (*connect.Response[v1.FinishEncryptedCopyResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeKeyService.FinishCopy")
+}
+
 // The names of holdfast.v1.DiskService and its procedures.
 const (
 	DiskServiceName              = "holdfast.v1.DiskService"

@@ -20,6 +20,7 @@ func HandleVolumes(
 	mux.Handle(NewDiskGroupServiceHandler(UnimplementedDiskGroupServiceHandler{}, all))
 	mux.Handle(NewSnapshotServiceHandler(UnimplementedSnapshotServiceHandler{}, all))
 	mux.Handle(NewVolumeServiceHandler(UnimplementedVolumeServiceHandler{}, all))
+	mux.Handle(NewVolumeKeyServiceHandler(UnimplementedVolumeKeyServiceHandler{}, all))
 	mux.Handle(NewMoveServiceHandler(UnimplementedMoveServiceHandler{}, all))
 	mux.Handle(NewTierServiceHandler(UnimplementedTierServiceHandler{}, all))
 	mux.Handle(NewSiteServiceHandler(UnimplementedSiteServiceHandler{}, all))

@@ -344,6 +344,13 @@ var phrases = map[string]string{
 	"VolumeService/ChangeSet":    "change the <volume set {set}>",
 	"VolumeService/RunSet":       "change the state of the <volume set {set}>",
 
+	"VolumeKeyService/List":          "try the keys of encrypted volumes",
+	"VolumeKeyService/Rotate":        "change what unlocks the <volume {volume}>",
+	"VolumeKeyService/RenewRecovery": "replace the recovery key of the <volume {volume}>",
+	"VolumeKeyService/Unlock":        "unlock the <volume {volume}> with its recovery key",
+	"VolumeKeyService/BeginCopy":     "begin an encrypted copy of the <volume {volume}>",
+	"VolumeKeyService/FinishCopy":    "replace the <volume {volume}> by its encrypted copy",
+
 	SignIn:  "sign in to the console",
 	SignOut: "sign out of the console",
 }

@@ -14,10 +14,22 @@ import (
 const SiteHeader = "Holdfast-Site"
 
 // MaxDiskGroupLevel is the highest that this release knows. docs/formats/volume-disk.md lists the levels.
-const MaxDiskGroupLevel = 3
+const MaxDiskGroupLevel = 4
 
 // UsualDiskGroupLevel is what a group gets unless somebody names a level. Level 3 makes first writes slower.
 const UsualDiskGroupLevel = 2
+
+// EncryptionLevel is the level of disk groups that has encrypted volumes.
+const EncryptionLevel = 4
+
+// The ways to unlock a volume that are no key commands.
+const (
+	WayCluster  = "cluster"
+	WayRecovery = "recovery"
+)
+
+// TagEncrypts marks an unfinished encrypted copy. Its value is the identity of the original.
+const TagEncrypts = "encrypts"
 
 // FirstBootID is above all raft ids. A coordination point lists a node that has just started under an id from here on.
 const FirstBootID = 1 << 63

@@ -16,6 +16,7 @@ import (
 func create(a *kit.App) *cobra.Command {
 	q := &v1.CreateFSRequest{}
 	var dryRun bool
+	var encrypting kit.Encrypting
 	c := a.WithOutput(&cobra.Command{
 		Use:   "create GROUP/VOLUME --size SIZE --mount DIRECTORY",
 		Short: "Make a file system, and mount it on all nodes",
@@ -26,10 +27,17 @@ With --type gfs2 it makes or adopts a GFS2. That may also be on a disk: write it
   holdfast fs create data/old --adopt --mount /srv/old --nodes n1,n2
   holdfast fs create data/shared --type gfs2 --size 10G --mirrors 2 --mount /srv/shared`,
 		Args: kit.Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: a.WithClient(func(ctx context.Context, cluster *kit.Client, args []string) error {
+		RunE: a.WithClient(func(ctx context.Context, cluster *kit.Client, args []string) (err error) {
 			q.Volume = strings.TrimPrefix(args[0], clusterfs.DeviceDir)
+			if q.Unlock, err = encrypting.Ways(); err != nil {
+				return err
+			}
 			if !dryRun {
-				return run{App: a, cluster: cluster}.runAndShow(ctx, q, q.Volume)
+				err := run{App: a, cluster: cluster}.runAndShow(ctx, q, q.Volume)
+				if err != nil || len(q.Unlock) == 0 {
+					return err
+				}
+				return a.GiveRecoveryKey(ctx, q.Volume)
 			}
 			if q.Adopt || q.Type == gfs2.Type {
 				return kit.Usage("--dry-run works neither with --adopt nor with --type gfs2")
@@ -52,6 +60,7 @@ With --type gfs2 it makes or adopts a GFS2. That may also be on a disk: write it
 	f.BoolVar(&dryRun, "dry-run", false, "only check a new served file system, and show what would be made")
 	f.StringVar(&q.Type, "type", fsconfig.Served, "served, or gfs2")
 	f.Uint32Var(&q.Journals, "journals", 0, "journals of a new GFS2; each mount needs one (default: one for each node)")
+	encrypting.Flags(c)
 	a.NamesFlag(c, "nodes", kit.NodeNames)
 	return c
 }

@@ -27,7 +27,7 @@ func Command() *cobra.Command {
 		},
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.AddCommand(disk())
+	root.AddCommand(disk(), key())
 	return root
 }
 

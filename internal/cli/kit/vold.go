@@ -35,6 +35,7 @@ type VolumeClient struct {
 	Disks   apiclient.DiskService
 	Groups  apiclient.DiskGroupService
 	Volumes apiclient.VolumeService
+	Keys    apiclient.VolumeKeyService
 	Tasks   apiclient.TaskService
 
 	// HTTP and URL reach vold, for a client of another kind.
@@ -89,6 +90,7 @@ func (a *App) DialVolumes() (*VolumeClient, error) {
 		Disks:   apiclient.NewDiskService(h, base),
 		Groups:  apiclient.NewDiskGroupService(h, base),
 		Volumes: apiclient.NewVolumeService(h, base),
+		Keys:    apiclient.NewVolumeKeyService(h, base),
 		Tasks:   apiclient.NewTaskService(h, base),
 
 		HTTP:   h,

@@ -10,6 +10,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/admin"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -17,6 +19,7 @@ import (
 func createCommand(a *kit.App) *cobra.Command {
 	q := &v1.CreateServiceRequest{}
 	var settings []string
+	var encrypting kit.Encrypting
 	r := runner{App: a}
 	c := &cobra.Command{
 		Use: "create RECIPE NAME", Short: "Make a service that survives the loss of a node", Args: kit.Args(2, 2),
@@ -40,10 +43,22 @@ slash is a file.`,
 			if err := complete(q, settings); err != nil {
 				return err
 			}
-			return r.carryOut(ctx, c, q.Name, func(dryRun bool, agreed []string) (*v1.ServiceRunResponse, error) {
+			if q.Unlock, err = encrypting.Ways(); err != nil {
+				return err
+			}
+			err = r.carryOut(ctx, c, q.Name, func(dryRun bool, agreed []string) (*v1.ServiceRunResponse, error) {
 				q.DryRun, q.Agreed = dryRun, agreed
-				return kit.CallUnlimited(ctx, c, c.Recipes.Create, q)
+				m, err := kit.CallUnlimited(ctx, c, c.Recipes.Create, q)
+				if err == nil && len(q.Unlock) > 0 && !slices.Equal(m.GetRun().GetUnlock(), q.Unlock) {
+					return nil, failure.Conflict("the node runs an older release, which can't encrypt").
+						Then("run holdfast upgrade on all nodes first")
+				}
+				return m, err
 			})
+			if err != nil || r.dryRun || len(q.Unlock) == 0 {
+				return err
+			}
+			return giveRecoveryKeys(ctx, a, q.Name)
 		}),
 	}
 	f := c.Flags()
@@ -56,9 +71,21 @@ slash is a file.`,
 	f.StringArrayVar(&settings, "set", nil, "a parameter of the recipe, as NAME=VALUE")
 	f.StringArrayVar(&q.Erase, "erase", nil, "one of the disks that may be erased although it has data")
 	f.BoolVar(&q.NoFirewall, "no-firewall", false, "neither open its ports nor check that clients get through")
+	encrypting.Flags(c)
 	r.dryRunFlag(c)
 	r.yesFlag(c)
 	return a.WithOutput(c)
+}
+
+// giveRecoveryKeys for a service's data, and for the state of its guest if it has that.
+func giveRecoveryKeys(ctx context.Context, a *kit.App, service string) error {
+	if err := a.GiveRecoveryKey(ctx, service+"/"+recipe.VolumeName); err != nil {
+		return err
+	}
+	if err := a.GiveRecoveryKey(ctx, service+"/"+recipe.StateVolumeName); !kit.HasCode(err, errcode.NotFound) {
+		return err
+	}
+	return nil
 }
 
 // complete a request with its parameters, and with the text of a recipe that is a file.

@@ -59,6 +59,9 @@ func writeService(w io.Writer, m *v1.ShowServiceResponse, width int) {
 		pairs = append(pairs, [2]string{"Copies", fmt.Sprintf("%d of %d complete: %s", len(s.GetCopies()),
 			doc.GetCopies(), cmp.Or(strings.Join(s.GetCopies(), ", "), "none"))})
 	}
+	if e := s.GetEncryption(); e != nil {
+		pairs = append(pairs, [2]string{"Encrypted", kit.EncryptionText(e)})
+	}
 	for _, x := range doc.GetSites() {
 		how := kit.Either(x.GetAutomatic(), ", with automatic takeover", ", with takeover by a person")
 		pairs = append(pairs, [2]string{"Other site", x.GetName() + how})

@@ -16,13 +16,13 @@ import (
 func dgUpgrade(a *kit.App) *cobra.Command {
 	var level uint32
 	c := a.WithOutput(&cobra.Command{
-		Use: "upgrade GROUP", Short: "Raise a disk group's level, for snapshots or for holes on raw disks",
+		Use: "upgrade GROUP", Short: "Raise a disk group's level, for snapshots, holes on raw disks or encryption",
 		Args: kit.Args(1, 1), ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		Long: `Raise the level of a disk group. Its volumes stay in use.
 
 Level 2 has snapshots, relayout and replicas. At level 3 each disk records what was
 never written or was discarded. New volumes are then ready at once on any disk, but the
-first write to each place is slower.
+first write to each place is slower. Level 4 adds encrypted volumes.
 
 Older releases can't import the group afterwards, and nothing lowers a level. In a
 cluster, upgrade all nodes first.`,
@@ -44,6 +44,6 @@ cluster, upgrade all nodes first.`,
 			return a.Did(args[0], fmt.Sprintf("disk group %s has level %d", args[0], q.Level))
 		}),
 	})
-	c.Flags().Uint32Var(&level, "level", 0, "2 or 3 (default: 2, unless the group has more)")
+	c.Flags().Uint32Var(&level, "level", 0, "2, 3 or 4 (default: 2, unless the group has more)")
 	return c
 }

@@ -1,6 +1,7 @@
 package volumecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -108,15 +109,41 @@ func openSnapshot(ctx context.Context, a *kit.App, v *kit.VolumeClient, name str
 	if m.Volume.GetRole() != states.VolumeSnapshot {
 		return nil, nil, kit.Usage("%s changes while it is read: take a second snapshot, and name that", name)
 	}
-	for _, where := range []string{"nbd/" + name, "here/" + name, "nbd/" + m.Volume.Id, "here/" + m.Volume.Id} {
-		socket, err := a.Beside(where)
-		if err != nil {
-			return nil, nil, err
-		}
-		if c, err := remote.DialURI(ctx, "nbd+unix:///?socket="+url.QueryEscape(socket), time.Minute); err == nil {
-			return c, c.Close, nil
+	c, err := dialVolume(ctx, a, m.Volume, "nbd", "here")
+	if c != nil {
+		return c, c.Close, nil
+	}
+	return nil, nil, cmp.Or[error](err, &kit.Failure{Code: errcode.Conflict,
+		Message: "this machine does not serve " + name,
+		Next:    "run this on the group's master, or first: holdfast volume attach " + name + " --here --read-only"})
+}
+
+// openAtMaster opens a volume whose disk group this machine has.
+func openAtMaster(ctx context.Context, a *kit.App, v *kit.VolumeClient, name string) (*remote.Conn, error) {
+	m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: name})
+	if err != nil {
+		return nil, err
+	}
+	c, err := dialVolume(ctx, a, m.Volume, "nbd")
+	if c == nil && err == nil {
+		err = &kit.Failure{Code: errcode.Conflict, Message: "this machine does not present " + name,
+			Next: "run this on the node that has its disk group; holdfast volume show " + name + " must call it served"}
+	}
+	return c, err
+}
+
+// dialVolume at its socket in one of some directories. It returns nil if none answers.
+func dialVolume(ctx context.Context, a *kit.App, v *v1.VolumeInfo, dirs ...string) (*remote.Conn, error) {
+	for _, name := range []string{v.Group + "/" + v.Name, v.Id} {
+		for _, dir := range dirs {
+			socket, err := a.Beside(dir + "/" + name)
+			if err != nil {
+				return nil, err
+			}
+			if c, err := remote.DialURI(ctx, "nbd+unix:///?socket="+url.QueryEscape(socket), time.Minute); err == nil {
+				return c, nil
+			}
 		}
 	}
-	return nil, nil, &kit.Failure{Code: errcode.Conflict, Message: "this machine does not serve " + name,
-		Next: "run this on the group's master, or first: holdfast volume attach " + name + " --here --read-only"}
+	return nil, nil
 }

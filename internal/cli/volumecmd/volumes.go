@@ -43,7 +43,7 @@ func volumeCommand(a *kit.App) *cobra.Command {
 		volumeSet(a), volumeUndelete(a), volumePurge(a),
 		volumeRelayout(a), volumeMove(a), volumeTiers(a).show(a), volumeTiers(a).set(a),
 		volumeAttach(a), volumeDetach(a), volumeExport(a), volumeUnexport(a), volumeScrub(a), volumeLargest(a),
-		volumeClusterCommand(a))
+		volumeClusterCommand(a), volumeKeyCommand(a), volumeEncrypt(a))
 }
 
 func plexCommand(a *kit.App) *cobra.Command {
@@ -216,7 +216,7 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 	kit.Pairs(w, [2]string{"Volume", v.GetGroup() + "/" + v.GetName()}, [2]string{"State", kit.Word(v.GetState())},
 		[2]string{"Size", kit.Size(v.GetSize())}, [2]string{"Used", used(v)},
 		[2]string{"Layout", v.GetLayout()}, [2]string{"Checksums", checksums}, [2]string{"Reads", v.GetReadPolicy()},
-		[2]string{"Scrubbed", scrubText(v.GetScrub())},
+		[2]string{"Scrubbed", scrubText(v.GetScrub())}, [2]string{"Encrypted", kit.EncryptionText(v.GetEncryption())},
 		[2]string{"Read-only", kit.Yes(v.GetReadOnly())}, [2]string{"Limits", strings.Join(limits, ", ")},
 		[2]string{"Priority", v.GetPriority()},
 		[2]string{"Used by", usedBy(v.GetUsers())}, [2]string{"Comment", v.GetComment()}, [2]string{"Tags",
@@ -261,11 +261,13 @@ func volumeCreate(a *kit.App) *cobra.Command {
 	var length string
 	var unit kit.SizeValue
 	var tags map[string]string
+	var encrypting kit.Encrypting
 	c := a.WithOutput(&cobra.Command{
 		Use: "create GROUP/VOLUME --size SIZE", Short: "Make a volume", Args: kit.Args(1, 1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Example: `  holdfast volume create data/web --size 10G --mirrors 2
   holdfast volume create data/db --size 200G --mirrors 2 --columns 4 --apart host
+  holdfast volume create data/patients --size 50G --mirrors 2 --encrypt
   holdfast volume create data/scratch --size max --disk '!slow1' --dry-run`,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 			group, name, ok := strings.Cut(args[0], "/")
@@ -287,16 +289,28 @@ func volumeCreate(a *kit.App) *cobra.Command {
 				q.Size = n
 			}
 			q.Group, q.Name, q.Tags, q.Rules.StripeUnit = group, name, tags, uint32(unit)
+			ways, err := encrypting.Ways()
+			if len(ways) > 0 {
+				q.Encryption = &v1.NewEncryption{Unlock: ways, Recovery: true}
+				err = checkEncrypts(ctx, v, q)
+			}
+			if err != nil {
+				return err
+			}
 			stop := a.WhileZeroing(ctx, v, args[0])
 			m, err := kit.CallUnlimited(ctx, v.Client, v.Volumes.Create, q)
 			stop()
 			if err != nil {
 				return err
 			}
+			if q.Encryption != nil {
+				return showEncrypted(a, m)
+			}
 			return volume(a, m.GetVolume())
 		}),
 	})
 	rulesFlags(c, q.Rules, &unit)
+	encrypting.Flags(c)
 	f := c.Flags()
 	f.StringVar(&length, "size", "", "length, such as 10G; max: all that the rules allow")
 	f.BoolVar(&q.NoChecksums, "no-checksums", false, "do not keep checksums: silently damaged blocks are not found")

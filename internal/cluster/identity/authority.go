@@ -43,6 +43,8 @@ type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	now  func() time.Time
+	// VolumeKeys are the cluster's keys for encrypted volumes, if the authority comes from a backup.
+	VolumeKeys []byte
 }
 
 // pair is a certificate with its key, PEM-encoded.
@@ -71,7 +73,7 @@ func newAuthority(uuid string, generation uint64, now func() time.Time) (*Author
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
-	return &Authority{uuid, generation, cert, key, now}, err
+	return &Authority{uuid, generation, cert, key, now, nil}, err
 }
 
 func template(now time.Time, life time.Duration) (*x509.Certificate, error) {
@@ -191,7 +193,7 @@ func authorityOf(c tls.Certificate, from string, now func() time.Time) (*Authori
 		return nil, fmt.Errorf("%w: %s is not the authority of a Holdfast cluster", ErrForeign, from)
 	}
 	generation, err := generationOf(c.Leaf.URIs[0], 1)
-	return &Authority{c.Leaf.URIs[0].Host, generation, c.Leaf, key, now}, err
+	return &Authority{c.Leaf.URIs[0].Host, generation, c.Leaf, key, now, nil}, err
 }
 
 // WriteClient issues a certificate for a client of the API and writes it, its

@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -31,6 +32,8 @@ const (
 type Sealing struct {
 	Key, Salt  []byte
 	Iterations int
+	// VolumeKeys go into the box, too.
+	VolumeKeys []byte
 }
 
 // NewSealing from a passphrase.
@@ -73,7 +76,7 @@ func (a *Authority) Seal(s *Sealing) (*statepb.SealedAuthority, error) {
 		return nil, err
 	}
 	return &statepb.SealedAuthority{Salt: s.Salt, Iterations: uint32(s.Iterations),
-		Box: box.Seal(nil, nil, append(certPEM(a.cert.Raw), key...), []byte(a.ClusterUUID))}, nil
+		Box: box.Seal(nil, nil, slices.Concat(certPEM(a.cert.Raw), key, s.VolumeKeys), []byte(a.ClusterUUID))}, nil
 }
 
 // OpenAuthority of a cluster from its backup. ErrPassphrase: the passphrase is another one, or the box was changed.
@@ -100,5 +103,9 @@ func OpenAuthority(sealed *statepb.SealedAuthority, clusterUUID, passphrase stri
 	if c.Leaf, err = x509.ParseCertificate(c.Certificate[0]); err != nil {
 		return nil, err
 	}
-	return signingAuthority(c, "the backup", Now)
+	a, err := signingAuthority(c, "the backup", Now)
+	if err == nil {
+		a.VolumeKeys = volumeKeysIn(both)
+	}
+	return a, err
 }

@@ -81,6 +81,9 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"libvirtd", "libvirt-daemon libvirt-daemon-driver-qemu"},
 	{"virsh", "libvirt-clients"},
 	{"swtpm", "swtpm swtpm-tools"}, // libvirt wants the tools
+	{"clevis", "clevis"},
+	{"/usr/libexec/tangd", "tang"},
+	{"/usr/share/doc/libtss2-tcti-swtpm0", "libtss2-tcti-swtpm0 libtss2-esys-3.0.2-0 libtss2-rc0"}, // of systemd-creds
 	{"/usr/share/OVMF", "ovmf"},
 	{"dbench", "dbench"},
 	{"stress-ng", "stress-ng"},

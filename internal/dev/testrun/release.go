@@ -236,6 +236,10 @@ func machineSuites() []suite {
 			needs: forSystem, machines: []string{"shared-disk", "nbd", "nbd-orphans", "quotas"},
 		},
 		{
+			name: "vm-crypt", area: "kernels", about: "dm-crypt reads and writes an encrypted volume, in QEMU",
+			needs: slices.Concat(forSystem, []need{{"cryptsetup", "cryptsetup-bin"}}), machines: []string{"dm-crypt"},
+		},
+		{
 			name: "vm-more", area: "kernels", about: "NVMe, a hardware watchdog and nodes that can't stop, in QEMU",
 			needs: forSystem, machines: []string{"nvme", "hardware", "no-guard", "no-stop"},
 		},

@@ -192,6 +192,8 @@ var longLabs = map[string]string{
 
 	"TestServiceAtTwoSites":    "TestManualOnSites, and the simulation of internal/node/operation/kinds",
 	"TestServiceUpgrade":       "the simulation of internal/node/operation/kinds",
+	"TestEncryptedService":     "the row encryption of TestManual, and the tests of internal/node/vold",
+	"TestEncryptedClusterFS":   "the same",
 	"TestServicesShareThePool": "TestServiceForItsWholeLife, and the tests of internal/volume/pool",
 
 	"TestFSDemo":             "TestClusterFSKeepsItsParts and TestClusterFSCommands",

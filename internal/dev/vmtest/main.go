@@ -94,6 +94,11 @@ var machines = []machine{
 		},
 	},
 	{
+		name: "dm-crypt", pkg: "./internal/node/vold", run: "^TestDMCrypt$", alone: true,
+		modules: []string{"dm_crypt", "loop", "xts", "ecb", "aes_generic"}, programs: []string{"cryptsetup", "perl"},
+		own: map[string]string{"encryption.md": "docs/reference/encryption.md"},
+	},
+	{
 		name: "softdog", pkg: "./internal/node/guardd", run: "^TestVMWatchdogOfAKilledGuard$",
 		modules: []string{"softdog"}, reset: true, console: "softdog: Initiating system reboot",
 	},

@@ -135,6 +135,7 @@ var permissions = map[string]permission{
 	"VolumeService/Show":           {guest, cluster},
 	"VolumeService/ListDeleted":    {guest, cluster},
 	"VolumeService/ListSets":       {guest, cluster},
+	"VolumeKeyService/List":        {operator, cluster}, // it runs the key commands of all nodes
 	"TaskService/Watch":            {guest, cluster},
 	"PathService/List":             {guest, cluster},
 	"TierService/Show":             {guest, cluster},

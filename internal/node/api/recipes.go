@@ -53,6 +53,9 @@ func (s *recipeServer) Create(ctx context.Context, req *connect.Request[v1.Creat
 	if err := s.requireLease(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.mayEncrypt(ctx, req.Msg.GetUnlock()); err != nil {
+		return nil, err
+	}
 	if req.Msg.GetDryRun() && len(req.Msg.GetRecipeText()) > 0 { // its checks are the caller's own scripts
 		if err := s.noteCall(ctx, ""); err != nil {
 			return nil, err

@@ -103,6 +103,7 @@ func (l *look) serviceInfo(groups []*v1.Group, mirror mirror, conditions []*v1.C
 		Node: info.GetNode(), Nodes: main.GetSystemList(), Groups: named.Names(groups), Size: mirror.GetSize(),
 		Space: running[main.GetName()+"-files"].GetSpace()}
 	one.Storage = recipe.StorageOf(main.GetService())
+	one.Encryption = mirror.GetEncryption()
 	one.WantedCopies, one.SnapshotMs = uint32(len(mirror.GetCopies())), mirror.newestSnapshot(conditions)
 	isHere := func(site string) bool { return site == l.GetCluster().GetName() }
 	one.OtherSites = slices.DeleteFunc(slices.Clone(main.GetClusterList()), isHere)

@@ -283,6 +283,9 @@ func (b *backend) SealAuthority(_ context.Context, how *identity.Sealing) (*stat
 	if err != nil {
 		return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; ask another node"}
 	}
+	if how.VolumeKeys, err = identity.ReadVolumeKeys(b.n.id.Dir); err != nil {
+		return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; ask another node"}
+	}
 	sealed, err := a.Seal(how)
 	if err != nil {
 		return nil, &api.Refusal{Code: errcode.Invalid, Message: err.Error()}

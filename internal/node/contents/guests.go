@@ -105,6 +105,9 @@ func makeState(
 		q := &v1.CreateVolumeRequest{
 			Group: group, Name: name, Size: nvram.VolumeSize, Rules: &v1.VolumeRules{Mirrors: mirrors},
 		}
+		// The secrets of a TPM need what the disk has.
+		disk := named.Find(m.Volumes, strings.TrimSuffix(name, nvram.Suffix))
+		q.Encryption = volumeops.EncryptedBy(disk.GetEncryption().GetUnlock())
 		err := operation.Tell(ctx, vold, q)
 		if operation.HasCode(err, errcode.Conflict) && lacksRoom(ctx, vold, q) {
 			return withRoomAdvice(err, volume, mirrors)

@@ -41,6 +41,13 @@ var (
 	volumeFailed = define(kind{code: "volume-failed", level: degrades, grave: true, topic: TopicStorage,
 		text: "volume {name} has failed", detail: "{: why}", several: "{count} volumes have failed: {names}",
 		advice: showVolume})
+	volumeLocked = define(kind{code: "volume-locked", level: degrades, grave: true, topic: TopicStorage,
+		text: "volume {name} is locked", detail: "{: why}", several: "{count} volumes are locked: {names}",
+		advice: "see holdfast volume key list {diskGroup}; holdfast volume key unlock {name} takes its recovery key",
+		about:  "The node with its disk group can't get its key. Its disks and copies are not to blame."})
+	noRecoveryKey = define(kind{code: "volume-no-recovery-key", level: warns, topic: TopicStorage,
+		text: "the encrypted volume {name} has no recovery key", several: "{count} volumes have no recovery key: {names}",
+		advice: "run holdfast volume key recovery {name}, and store the key outside the cluster"})
 	volumeDamaged = define(kind{code: "volume-damaged", level: degrades, grave: true, topic: TopicStorage,
 		text: "volume {name} has lost data", detail: "{: why}", several: "{count} volumes have lost data: {names}",
 		advice: showVolume})

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/states"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
@@ -90,7 +91,15 @@ func (j *judge) diskGroup(g *v1.DiskGroupInfo) {
 func (j *judge) volume(g *v1.DiskGroupInfo, v *v1.VolumeInfo) {
 	a := args{"name": volumeName(v), "diskGroup": v.GetGroup(), "why": remarks(v.GetConditions())}
 	failed, isSnapshot := v.GetState() == v1.VolumeState_VOLUME_STATE_FAILED, v.GetRole() == states.VolumeSnapshot
+	e := v.GetEncryption()
+	if e != nil && !e.GetHasRecovery() && !isSnapshot && v.GetTags()[terms.TagEncrypts] == "" {
+		j.add(noRecoveryKey, args{"name": volumeName(v), "diskGroup": v.GetGroup()})
+	}
 	switch {
+	case e.GetLocked() != "" && v.GetLost() == 0:
+		if !isSnapshot { // its source is locked, too
+			j.add(volumeLocked, a)
+		}
 	case isSnapshot && (failed || v.GetLost() > 0):
 		j.add(snapshotFailed, a)
 	case failed:

@@ -125,8 +125,9 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 				return refuse(connect.CodeAlreadyExists, "%s has other certificates", e.address)
 			}
 		}
-		e.nbd = &nbd.Export{Name: v.Table.Name, Device: v.Volume, Bitmaps: v.Volume, ReadOnly: e.readOnly}
-		return nil
+		front, err := v.Front()
+		e.nbd = &nbd.Export{Name: v.Table.Name, Device: front, Bitmaps: v.Volume, ReadOnly: e.readOnly}
+		return err
 	})
 	if err == nil && state.GetFault() != "" {
 		err = refuse(connect.CodeFailedPrecondition, "%s does not work (%s): unmount it, and detach it with --force",
@@ -184,7 +185,7 @@ func (d *daemon) attach(
 		return nil, err
 	}
 	device, err := d.devices.Attach(ctx, attach.Volume{ID: v.ID[:], Group: group, Name: name, Link: e.address,
-		ReadOnly: e.readOnly, Shared: common, Snapshot: snapshot}, v.shard.loop, v.Volume)
+		ReadOnly: e.readOnly, Shared: common, Snapshot: snapshot}, v.shard.loop, e.nbd.Device)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}

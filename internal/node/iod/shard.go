@@ -42,7 +42,7 @@ func (d *daemon) newShard(loop *ring.Loop) *shard {
 	s.deadlines.RunDir = d.options.RunDir
 	s.Path = datapath.New(datapath.Config{
 		Loop: loop, Note: d.log.Warn, OpenDisk: s.openDisk, OpenWay: s.openWay,
-		Node: func() string { return d.cluster().Node }, Returned: s.returned,
+		Node: func() string { return d.cluster().Node }, Returned: s.returned, Reserve: loop.Reserve,
 		Target: func(id target.ID) target.Config {
 			return target.Config{Sums: s.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(),
 				Event: func(e target.Event) { d.watchers.tell(datapath.EventOf(id, e)) }}

@@ -16,7 +16,7 @@ import (
 
 // State implements iodpb.IodServiceHandler.
 func (d *daemon) State(context.Context, *connect.Request[iodpb.StateRequest]) (*connect.Response[iodpb.StateResponse], error) {
-	state := &iodpb.StateResponse{KnowsHoleMaps: true}
+	state := &iodpb.StateResponse{KnowsHoleMaps: true, KnowsEncryption: true}
 	err := d.inAll(func(s *shard) {
 		part := s.State(s.exportStates)
 		s.addTraffic(part)

@@ -65,6 +65,9 @@ func (d *daemon) Resume(ctx context.Context, q *connect.Request[iodpb.ResumeRequ
 					resized[e.device] = v
 				}
 			}
+			if v.Locked() {
+				continue // see Unlock
+			}
 			if item, found := d.left.takeDevice(v.ID[:]); found {
 				left[v] = item
 			}
@@ -79,7 +82,11 @@ func (d *daemon) Resume(ctx context.Context, q *connect.Request[iodpb.ResumeRequ
 	}
 	// NBD clients learn a new size when they connect; the kernel is told.
 	for device, v := range resized {
-		if err := device.Resize(ctx, v.Volume); err != nil {
+		front, err := v.front()
+		if err == nil {
+			err = device.Resize(ctx, front)
+		}
+		if err != nil {
 			d.log.Error("a block device has its former size", "device", device.Path(), "volume", v.Name(), "error", err)
 		}
 	}
@@ -95,7 +102,11 @@ func (d *daemon) inherit(ctx context.Context, v *volume, item keeper.Item) {
 	}
 	defer v.presenting.give()
 	kept := attach.Attached(item)
-	device, err := d.devices.Resume(ctx, item, v.shard.loop, v.Volume)
+	var device *attach.Device
+	front, err := v.front()
+	if err == nil {
+		device, err = d.devices.Resume(ctx, item, v.shard.loop, front)
+	}
 	if err != nil {
 		d.log.Error("a block device can't go on", "device", kept.GetDevice(), "volume", v.Name(), "error", err)
 	}

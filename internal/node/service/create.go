@@ -40,6 +40,8 @@ type creation struct {
 	noFirewall bool
 	// placement is nil unless it takes new space from the pool.
 	placement *placement
+	// unlock has the ways to unlock its mirror, if that is to be encrypted.
+	unlock []string
 }
 
 // Create plans what a service still lacks.
@@ -62,11 +64,13 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	}
 	c.checkName()
 	c.original = q.GetOriginal()
+	c.unlock, p.run.Unlock = q.GetUnlock(), q.GetUnlock()
 	c.surveyNodes(ctx)
 	c.checkNodes()
 	c.checkLabels()
 	c.checkDisks()
 	c.checkPool()
+	c.checkEncryption()
 	if c.existing == nil {
 		c.checkGuest()
 		c.checkData()
@@ -108,7 +112,7 @@ func createCommand(r *v1.Recipe, q *v1.CreateServiceRequest) string {
 	if q.GetNoFirewall() {
 		words = append(words, "--no-firewall")
 	}
-	return shellwords.Join(words...)
+	return shellwords.Join(append(words, encryptionFlags(q.GetUnlock())...)...)
 }
 
 // checkName finds out whether this service exists already, or something else of its name.

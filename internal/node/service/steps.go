@@ -89,7 +89,7 @@ func (c *creation) addDisks() {
 }
 
 func (c *creation) addMirror() {
-	m := &v1.WorkRequest_Mirror{GroupId: c.diskGroup, Size: c.Size}
+	m := &v1.WorkRequest_Mirror{GroupId: c.diskGroup, Size: c.Size, Unlock: c.unlock}
 	addDisk := func(disk string) { m.Disks = append(m.Disks, strings.TrimPrefix(disk, c.first()+":")) }
 	nodes := map[string]bool{}
 	for _, d := range c.Disks {
@@ -108,7 +108,7 @@ func (c *creation) addMirror() {
 	var commands []string
 	switch {
 	case c.diskGroup == "":
-		create := append([]string{"holdfast", "dg", "create", c.Name, "--shared"}, shown...)
+		create := slices.Concat([]string{"holdfast", "dg", "create", c.Name, "--shared"}, c.levelFlags(), shown)
 		commands = append(commands, command(c.first(), create...))
 	case !c.found[c.first()].GetImported():
 		commands = append(commands, command(c.first(), "holdfast", "dg", "import", c.Name))
@@ -121,9 +121,10 @@ func (c *creation) addMirror() {
 		}
 		title = fmt.Sprintf("make the mirror %s, %s", c.volumeName(), words)
 		commands = append(commands, c.guestStateCommands(len(nodes))...)
-		commands = append(commands, command(c.first(), "holdfast", "volume", "create", c.volumeName(), "--size", size,
+		create := []string{"holdfast", "volume", "create", c.volumeName(), "--size", size,
 			"--mirrors", strconv.Itoa(len(nodes)), "--apart", "host",
-			"--tag", recipe.TagService+"="+c.Name, "--tag", recipe.TagRecipe+"="+c.recipe))
+			"--tag", recipe.TagService + "=" + c.Name, "--tag", recipe.TagRecipe + "=" + c.recipe}
+		commands = append(commands, command(c.first(), append(create, encryptionFlags(c.unlock)...)...))
 	}
 	c.add(title, c.on(c.first(), &v1.WorkRequest{Step: &v1.WorkRequest_Mirror_{Mirror: m}}, nil), commands...)
 }

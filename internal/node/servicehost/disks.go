@@ -78,7 +78,8 @@ func volumesOn(view *ondisk.View) (all []*v1.SurveyedVolume) {
 		}
 	}
 	for _, v := range newest.GetVolumes() {
-		all = append(all, &v1.SurveyedVolume{Name: v.GetName(), Tags: v.GetTags(), Size: v.GetLength()})
+		all = append(all, &v1.SurveyedVolume{Name: v.GetName(), Tags: v.GetTags(), Size: v.GetLength(),
+			Encrypted: v.GetEncryption() != nil})
 	}
 	return all
 }
@@ -147,7 +148,7 @@ func (s survey) recordedVolumes(ctx context.Context, v vold) {
 	for _, volume := range named.Find(records.GetGroups(), s.q.GetService()).GetVolumes() {
 		if !servesSnapshots(volume.GetName(), volume.GetRole()) {
 			s.Volumes = append(s.Volumes, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(),
-				Size: volume.GetSize(), Source: volume.GetSource()})
+				Size: volume.GetSize(), Source: volume.GetSource(), Encrypted: volume.GetEncryption() != nil})
 		}
 	}
 }
@@ -182,7 +183,8 @@ func (v vold) volumesOf(ctx context.Context, group string) (all []*v1.SurveyedVo
 	for _, volume := range list.GetVolumes() {
 		if !servesSnapshots(volume.GetName(), volume.GetRole()) {
 			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(),
-				Size: volume.GetSize(), Source: named.Find(recorded, volume.GetName()).GetSource()})
+				Size: volume.GetSize(), Source: named.Find(recorded, volume.GetName()).GetSource(),
+				Encrypted: volume.GetEncryption() != nil})
 		}
 	}
 	return all, nil

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/volumeops"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -34,6 +35,8 @@ func (j *job) makeGuestState(ctx context.Context, step *v1.WorkRequest_Mirror, h
 			Group: j.service, Name: recipe.StateVolumeName, Size: nvram.VolumeSize,
 			Rules: &v1.VolumeRules{Mirrors: step.GetMirrors(), Apart: []string{"host"}},
 			Tags:  map[string]string{recipe.TagService: j.service, recipe.TagRecipe: j.recipe},
+
+			Encryption: volumeops.EncryptedBy(step.GetUnlock()),
 		})
 		if err != nil {
 			return err

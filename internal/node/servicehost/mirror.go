@@ -9,6 +9,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/volumeops"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -39,6 +41,9 @@ func (j *job) makeMirror(ctx context.Context, step *v1.WorkRequest_Mirror) error
 		}
 	default:
 		q := &v1.CreateDiskGroupRequest{Name: j.service, Disks: step.GetDisks(), Shared: true}
+		if len(step.GetUnlock()) > 0 { // only then do its hole maps begin empty
+			q.Level = terms.EncryptionLevel
+		}
 		if err := commit(ctx, j.groups.Create, q); err != nil {
 			return err
 		}
@@ -50,6 +55,12 @@ func (j *job) makeMirror(ctx context.Context, step *v1.WorkRequest_Mirror) error
 	if made, err := recipe.Owns(j.service, j.recipe, volumes); made || err != nil {
 		return err
 	}
+	if len(step.GetUnlock()) > 0 {
+		q := &v1.SetDiskGroupRequest{Name: j.service, Level: terms.EncryptionLevel}
+		if err := commit(ctx, j.groups.Set, q); err != nil {
+			return err
+		}
+	}
 	if err := j.makeGuestState(ctx, step, volumes); err != nil {
 		return err
 	}
@@ -58,6 +69,8 @@ func (j *job) makeMirror(ctx context.Context, step *v1.WorkRequest_Mirror) error
 			Group: j.service, Name: recipe.VolumeName, Size: step.GetSize(),
 			Rules: &v1.VolumeRules{Mirrors: step.GetMirrors(), Apart: []string{"host"}},
 			Tags:  map[string]string{recipe.TagService: j.service, recipe.TagRecipe: j.recipe},
+
+			Encryption: volumeops.EncryptedBy(step.GetUnlock()),
 		})
 		return err
 	}, func() *v1.WorkResponse { return j.task(ctx, "zeroes the mirror") })

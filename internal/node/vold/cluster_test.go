@@ -46,6 +46,7 @@ type testMonitor struct {
 	stopping  string // a node whose lease is over, and which hears of nothing else
 	away      bool   // it does not run
 	asked     int    // times that somebody has begun to watch it
+	protocol  uint32
 }
 
 func (m *testMonitor) members(nodes ...string) {
@@ -56,6 +57,13 @@ func (m *testMonitor) members(nodes ...string) {
 		next.Members = append(next.Members, &v1.ClusterMember{Node: n, Addresses: []string{addressOf(n) + ":7946"}})
 	}
 	m.view = next
+	m.tell()
+}
+
+func (m *testMonitor) speak(protocol uint32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.protocol = protocol
 	m.tell()
 }
 
@@ -94,7 +102,7 @@ func (m ofNode) Watch(ctx context.Context, _ *connect.Request[v1.WatchViewsReque
 			return errAway
 		}
 		view, changed, in := &v1.ClusterView{Epoch: m.view.Epoch, Cluster: m.view.Cluster, Node: m.node,
-			Members: m.view.Members, Lease: true, Records: m.writes, Protocol: 2}, m.changed, m.in()
+			Members: m.view.Members, Lease: true, Records: m.writes, Protocol: max(m.protocol, 2)}, m.changed, m.in()
 		if view.Stopping = m.node == m.stopping; view.Stopping {
 			view.Lease, in = false, true
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
+	"github.com/holdfast-ha/holdfast/internal/volume/keypb"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 )
 
@@ -65,6 +66,8 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	apiserver.HandleVolumes(mux, v.command, taskService{vold: v}, connect.WithInterceptors(first))
 	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}, connect.WithInterceptors(first)))
 	mux.Handle(apiserver.NewRunServiceHandler(runService{v, v.runs}, connect.WithInterceptors(first)))
+	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.command })
+	mux.Handle(keypb.NewPeerKeyServiceHandler(keypb.UnimplementedPeerKeyServiceHandler{}, connect.WithInterceptors(last)))
 	return mux
 }
 

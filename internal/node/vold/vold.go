@@ -51,7 +51,9 @@ type Options struct {
 	Devices string
 	// Hooks is the directory of the programs that quiet applications for a snapshot. Empty: /etc/holdfast/freeze.d.
 	Hooks string
-	Log   *slog.Logger
+	// KeyCommands is the directory of the programs that print keys. Empty: keys.d beside Hooks.
+	KeyCommands string
+	Log         *slog.Logger
 }
 
 // vold is the running daemon.
@@ -69,6 +71,7 @@ type vold struct {
 func Run(ctx context.Context, o Options) error {
 	o.Log, o.Devices = cmp.Or(o.Log, slog.Default()), cmp.Or(o.Devices, "/dev/holdfast")
 	o.Hooks = cmp.Or(o.Hooks, "/etc/holdfast/freeze.d")
+	o.KeyCommands = cmp.Or(o.KeyCommands, filepath.Join(filepath.Dir(o.Hooks), "keys.d"))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	v := &vold{Options: o, life: ctx, loop: live.New()}
@@ -141,7 +144,7 @@ func (v *vold) connect(others *peers) error {
 		Host: host, InCluster: alone == nil, Shared: shared, Expected: expected,
 		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others, Health: v.health(),
 		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine, Paths: paths,
-		Sites: v.newSites(), LoadFiles: v.openLoads(),
+		Sites: v.newSites(), LoadFiles: v.openLoads(), KeyStore: v.newKeyStore(),
 		Event: func(code, message string) { event(&v1.AuditRequest{Event: code, Object: message}) },
 	})
 	v.runs = v.newRunHost(event)

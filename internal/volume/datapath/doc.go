@@ -13,4 +13,5 @@
 //	P7  Whoever waits for a disk that is opened or closed holds up nobody who wants another one.
 //	P8  A disk of another node that a volume uses and that has to be opened anew is reported until it is.
 //	P9  All disks and volumes of a disk group have one loop, and so one path: see [Placement].
+//	P10 Users never get ciphertext: a locked volume has no front. All else works without the key.
 package datapath

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/crypt"
 	"github.com/holdfast-ha/holdfast/internal/volume/fair"
 	"github.com/holdfast-ha/holdfast/internal/volume/holemap"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
@@ -35,6 +36,8 @@ type Config struct {
 	Begun, Ended func(*Volume)
 	// Memory that the loop has for requests, in bytes. 0: as on a large machine.
 	Memory int
+	// Reserve tells the loop of memory that will be needed beyond that, or no longer; nil: nobody.
+	Reserve func(bytes int)
 	// Random and Date serve replicas. nil: numbers from a fixed seed, and 1970 as the loop's start.
 	Random func() uint64
 	Date   func() time.Time
@@ -61,6 +64,7 @@ type Path struct {
 	holeMaps *holemap.Set
 	layers   *snapshot.Set
 	Replicas *replica.Host
+	unlocked int // volumes
 }
 
 // New path of a node, with nothing on it.
@@ -89,6 +93,7 @@ type Volume struct {
 	moments    uint32 // that it had when it heard of them
 	layer      *snapshot.Volume
 	replicated *replica.Volume // above layer
+	plain      *crypt.Device   // above all; nil: it is not encrypted, or is locked
 	quiet      bool            // its layer has stopped
 }
 
@@ -159,6 +164,7 @@ func (p *Path) begin(id target.ID) *Volume {
 
 func (p *Path) end(v *Volume) {
 	delete(p.volumes, v.ID)
+	p.lock(v)
 	v.closeLayers()
 	if p.Ended != nil {
 		p.Ended(v)

@@ -19,7 +19,7 @@ import (
 // moments come before the tables get ready, because that holds the logs and caches, too.
 func (b *batch) takeMoments(q *iodpb.PrepareRequest, then func()) {
 	for _, v := range b.volumes {
-		if err := cmp.Or(v.layer.Check(v.next), v.replicated.Check(v.next)); err != nil {
+		if err := cmp.Or(v.checkEncryption(), v.layer.Check(v.next), v.replicated.Check(v.next)); err != nil {
 			b.end(fmt.Errorf("table of volume %s: %w", v.Name(), err))
 			return
 		}

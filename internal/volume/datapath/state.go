@@ -16,7 +16,7 @@ import (
 
 // State of disks and volumes, in the order of their identities. exports says how a volume is presented.
 func (p *Path) State(exports func(*Volume) []*iodpb.ExportState) *iodpb.StateResponse {
-	state := &iodpb.StateResponse{KnowsHoleMaps: true}
+	state := &iodpb.StateResponse{KnowsHoleMaps: true, KnowsEncryption: true}
 	for _, id := range slices.SortedFunc(maps.Keys(p.Disks), compare) {
 		state.Disks = append(state.Disks, diskState(id, p.Disks[id]))
 	}
@@ -49,7 +49,7 @@ func CountersOf(c block.Counters) *iodpb.Counters {
 func (v *Volume) state() *iodpb.VolumeState {
 	s := v.State()
 	v.doubtDamaged()
-	p := &iodpb.VolumeState{Table: v.Table, Counters: CountersOf(s.Counters), Leaving: v.leaving}
+	p := &iodpb.VolumeState{Table: v.Table, Counters: CountersOf(s.Counters), Leaving: v.leaving, Locked: v.Locked()}
 	p.Snapshots, p.Cache, p.Replica = v.layer.State(), v.layer.CacheState(), v.replicated.State()
 	p.Scrub = v.layer.ScrubState()
 	p.Shifting = shiftingState(s.Shifting)

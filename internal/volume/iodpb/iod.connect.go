@@ -58,6 +58,8 @@ const (
 	IodServiceStateProcedure = "/holdfast.iod.v1.IodService/State"
 	// IodServiceWatchProcedure is the fully-qualified name of the IodService's Watch RPC.
 	IodServiceWatchProcedure = "/holdfast.iod.v1.IodService/Watch"
+	// IodServiceUnlockProcedure is the fully-qualified name of the IodService's Unlock RPC.
+	IodServiceUnlockProcedure = "/holdfast.iod.v1.IodService/Unlock"
 	// IodServiceExportProcedure is the fully-qualified name of the IodService's Export RPC.
 	IodServiceExportProcedure = "/holdfast.iod.v1.IodService/Export"
 	// IodServiceUnexportProcedure is the fully-qualified name of the IodService's Unexport RPC.
@@ -108,6 +110,8 @@ type IodServiceClient interface {
 	State(context.Context, *connect.Request[StateRequest]) (*connect.Response[StateResponse], error)
 	// Watch tells first all that waits for vold, then each new event.
 	Watch(context.Context, *connect.Request[WatchRequest]) (*connect.ServerStreamForClient[Event], error)
+	// Unlock gives an encrypted volume its key, until it is removed. Without that it can only be lent.
+	Unlock(context.Context, *connect.Request[UnlockRequest]) (*connect.Response[UnlockResponse], error)
 	// Export presents a volume, and Unexport ends that.
 	Export(context.Context, *connect.Request[ExportRequest]) (*connect.Response[ExportResponse], error)
 	Unexport(context.Context, *connect.Request[UnexportRequest]) (*connect.Response[UnexportResponse], error)
@@ -213,6 +217,12 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			connect.WithSchema(iodServiceMethods.ByName("Watch")),
 			connect.WithClientOptions(opts...),
 		),
+		unlock: connect.NewClient[UnlockRequest, UnlockResponse](
+			httpClient,
+			baseURL+IodServiceUnlockProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Unlock")),
+			connect.WithClientOptions(opts...),
+		),
 		export: connect.NewClient[ExportRequest, ExportResponse](
 			httpClient,
 			baseURL+IodServiceExportProcedure,
@@ -294,6 +304,7 @@ type iodServiceClient struct {
 	remove     *connect.Client[RemoveRequest, RemoveResponse]
 	state      *connect.Client[StateRequest, StateResponse]
 	watch      *connect.Client[WatchRequest, Event]
+	unlock     *connect.Client[UnlockRequest, UnlockResponse]
 	export     *connect.Client[ExportRequest, ExportResponse]
 	unexport   *connect.Client[UnexportRequest, UnexportResponse]
 	scrub      *connect.Client[ScrubRequest, ScrubResponse]
@@ -364,6 +375,11 @@ func (c *iodServiceClient) State(ctx context.Context, req *connect.Request[State
 // Watch calls holdfast.iod.v1.IodService.Watch.
 func (c *iodServiceClient) Watch(ctx context.Context, req *connect.Request[WatchRequest]) (*connect.ServerStreamForClient[Event], error) {
 	return c.watch.CallServerStream(ctx, req)
+}
+
+// Unlock calls holdfast.iod.v1.IodService.Unlock.
+func (c *iodServiceClient) Unlock(ctx context.Context, req *connect.Request[UnlockRequest]) (*connect.Response[UnlockResponse], error) {
+	return c.unlock.CallUnary(ctx, req)
 }
 
 // Export calls holdfast.iod.v1.IodService.Export.
@@ -444,6 +460,8 @@ type IodServiceHandler interface {
 	State(context.Context, *connect.Request[StateRequest]) (*connect.Response[StateResponse], error)
 	// Watch tells first all that waits for vold, then each new event.
 	Watch(context.Context, *connect.Request[WatchRequest], *connect.ServerStream[Event]) error
+	// Unlock gives an encrypted volume its key, until it is removed. Without that it can only be lent.
+	Unlock(context.Context, *connect.Request[UnlockRequest]) (*connect.Response[UnlockResponse], error)
 	// Export presents a volume, and Unexport ends that.
 	Export(context.Context, *connect.Request[ExportRequest]) (*connect.Response[ExportResponse], error)
 	Unexport(context.Context, *connect.Request[UnexportRequest]) (*connect.Response[UnexportResponse], error)
@@ -545,6 +563,12 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		connect.WithSchema(iodServiceMethods.ByName("Watch")),
 		connect.WithHandlerOptions(opts...),
 	)
+	iodServiceUnlockHandler := connect.NewUnaryHandler(
+		IodServiceUnlockProcedure,
+		svc.Unlock,
+		connect.WithSchema(iodServiceMethods.ByName("Unlock")),
+		connect.WithHandlerOptions(opts...),
+	)
 	iodServiceExportHandler := connect.NewUnaryHandler(
 		IodServiceExportProcedure,
 		svc.Export,
@@ -635,6 +659,8 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 			iodServiceStateHandler.ServeHTTP(w, r)
 		case IodServiceWatchProcedure:
 			iodServiceWatchHandler.ServeHTTP(w, r)
+		case IodServiceUnlockProcedure:
+			iodServiceUnlockHandler.ServeHTTP(w, r)
 		case IodServiceExportProcedure:
 			iodServiceExportHandler.ServeHTTP(w, r)
 		case IodServiceUnexportProcedure:
@@ -710,6 +736,10 @@ func (UnimplementedIodServiceHandler) State(context.Context, *connect.Request[St
 
 func (UnimplementedIodServiceHandler) Watch(context.Context, *connect.Request[WatchRequest], *connect.ServerStream[Event]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Watch is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Unlock(context.Context, *connect.Request[UnlockRequest]) (*connect.Response[UnlockResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Unlock is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) Export(context.Context, *connect.Request[ExportRequest]) (*connect.Response[ExportResponse], error) {

@@ -1607,9 +1607,11 @@ type StateResponse struct {
 	// iod follows the hole maps in tables. No other one may get a table that has any.
 	KnowsHoleMaps bool `protobuf:"varint,4,opt,name=knows_hole_maps,json=knowsHoleMaps,proto3" json:"knows_hole_maps,omitempty"`
 	// The loops that run.
-	Loops         []*LoopState `protobuf:"bytes,5,rep,name=loops,proto3" json:"loops,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Loops []*LoopState `protobuf:"bytes,5,rep,name=loops,proto3" json:"loops,omitempty"`
+	// iod encrypts volumes whose tables have a key_check. No other one may get such a table.
+	KnowsEncryption bool `protobuf:"varint,140,opt,name=knows_encryption,json=knowsEncryption,proto3" json:"knows_encryption,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StateResponse) Reset() {
@@ -1675,6 +1677,13 @@ func (x *StateResponse) GetLoops() []*LoopState {
 		return x.Loops
 	}
 	return nil
+}
+
+func (x *StateResponse) GetKnowsEncryption() bool {
+	if x != nil {
+		return x.KnowsEncryption
+	}
+	return false
 }
 
 type LoopState struct {
@@ -1748,7 +1757,9 @@ type VolumeState struct {
 	Relayout *RelayoutState `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	Shifting *ShiftingState `protobuf:"bytes,61,opt,name=shifting,proto3" json:"shifting,omitempty"`
 	// Of a replica's log.
-	Replica       *replicapb.State `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
+	Replica *replicapb.State `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
+	// It is encrypted, and has not got its key.
+	Locked        bool `protobuf:"varint,140,opt,name=locked,proto3" json:"locked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1867,6 +1878,102 @@ func (x *VolumeState) GetReplica() *replicapb.State {
 	return nil
 }
 
+func (x *VolumeState) GetLocked() bool {
+	if x != nil {
+		return x.Locked
+	}
+	return false
+}
+
+type UnlockRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume []byte                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// 64 bytes.
+	Key           []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlockRequest) Reset() {
+	*x = UnlockRequest{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlockRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlockRequest) ProtoMessage() {}
+
+func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
+func (*UnlockRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *UnlockRequest) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *UnlockRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+type UnlockResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlockResponse) Reset() {
+	*x = UnlockResponse{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlockResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlockResponse) ProtoMessage() {}
+
+func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlockResponse.ProtoReflect.Descriptor instead.
+func (*UnlockResponse) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+}
+
 type ReplicateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identity of the log volume.
@@ -1878,7 +1985,7 @@ type ReplicateRequest struct {
 
 func (x *ReplicateRequest) Reset() {
 	*x = ReplicateRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +1997,7 @@ func (x *ReplicateRequest) String() string {
 func (*ReplicateRequest) ProtoMessage() {}
 
 func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2010,7 @@ func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRequest.ProtoReflect.Descriptor instead.
 func (*ReplicateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReplicateRequest) GetLog() []byte {
@@ -1929,7 +2036,7 @@ type ReplicateResponse struct {
 
 func (x *ReplicateResponse) Reset() {
 	*x = ReplicateResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2048,7 @@ func (x *ReplicateResponse) String() string {
 func (*ReplicateResponse) ProtoMessage() {}
 
 func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2061,7 @@ func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateResponse.ProtoReflect.Descriptor instead.
 func (*ReplicateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReplicateResponse) GetAnswer() *replicapb.Answer {
@@ -1976,7 +2083,7 @@ type HolesRequest struct {
 
 func (x *HolesRequest) Reset() {
 	*x = HolesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2095,7 @@ func (x *HolesRequest) String() string {
 func (*HolesRequest) ProtoMessage() {}
 
 func (x *HolesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2108,7 @@ func (x *HolesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HolesRequest.ProtoReflect.Descriptor instead.
 func (*HolesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *HolesRequest) GetVolume() []byte {
@@ -2039,7 +2146,7 @@ type HolesResponse struct {
 
 func (x *HolesResponse) Reset() {
 	*x = HolesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2158,7 @@ func (x *HolesResponse) String() string {
 func (*HolesResponse) ProtoMessage() {}
 
 func (x *HolesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2171,7 @@ func (x *HolesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HolesResponse.ProtoReflect.Descriptor instead.
 func (*HolesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HolesResponse) GetBounds() []int64 {
@@ -2101,7 +2208,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2220,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2233,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DigestRequest) GetVolume() []byte {
@@ -2160,7 +2267,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2279,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2292,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -2211,7 +2318,7 @@ type RelayoutState struct {
 
 func (x *RelayoutState) Reset() {
 	*x = RelayoutState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2330,7 @@ func (x *RelayoutState) String() string {
 func (*RelayoutState) ProtoMessage() {}
 
 func (x *RelayoutState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2343,7 @@ func (x *RelayoutState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutState.ProtoReflect.Descriptor instead.
 func (*RelayoutState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RelayoutState) GetCopied() int64 {
@@ -2285,7 +2392,7 @@ type ShiftingState struct {
 
 func (x *ShiftingState) Reset() {
 	*x = ShiftingState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2404,7 @@ func (x *ShiftingState) String() string {
 func (*ShiftingState) ProtoMessage() {}
 
 func (x *ShiftingState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2417,7 @@ func (x *ShiftingState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShiftingState.ProtoReflect.Descriptor instead.
 func (*ShiftingState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ShiftingState) GetCopied() int64 {
@@ -2359,7 +2466,7 @@ type HeatRequest struct {
 
 func (x *HeatRequest) Reset() {
 	*x = HeatRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2478,7 @@ func (x *HeatRequest) String() string {
 func (*HeatRequest) ProtoMessage() {}
 
 func (x *HeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2491,7 @@ func (x *HeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatRequest.ProtoReflect.Descriptor instead.
 func (*HeatRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HeatRequest) GetVolume() []byte {
@@ -2416,7 +2523,7 @@ type HeatResponse struct {
 
 func (x *HeatResponse) Reset() {
 	*x = HeatResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2428,7 +2535,7 @@ func (x *HeatResponse) String() string {
 func (*HeatResponse) ProtoMessage() {}
 
 func (x *HeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2441,7 +2548,7 @@ func (x *HeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatResponse.ProtoReflect.Descriptor instead.
 func (*HeatResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HeatResponse) GetRegion() int64 {
@@ -2481,7 +2588,7 @@ type RelayoutReady struct {
 
 func (x *RelayoutReady) Reset() {
 	*x = RelayoutReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2600,7 @@ func (x *RelayoutReady) String() string {
 func (*RelayoutReady) ProtoMessage() {}
 
 func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2613,7 @@ func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutReady.ProtoReflect.Descriptor instead.
 func (*RelayoutReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 type Counters struct {
@@ -2528,7 +2635,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2647,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2660,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Counters) GetReads() int64 {
@@ -2648,7 +2755,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2660,7 +2767,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2673,7 +2780,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MirrorState) GetId() []byte {
@@ -2752,7 +2859,7 @@ type Damaged struct {
 
 func (x *Damaged) Reset() {
 	*x = Damaged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2871,7 @@ func (x *Damaged) String() string {
 func (*Damaged) ProtoMessage() {}
 
 func (x *Damaged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2884,7 @@ func (x *Damaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damaged.ProtoReflect.Descriptor instead.
 func (*Damaged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Damaged) GetOffset() int64 {
@@ -2817,7 +2924,7 @@ type PlexProgress struct {
 
 func (x *PlexProgress) Reset() {
 	*x = PlexProgress{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2829,7 +2936,7 @@ func (x *PlexProgress) String() string {
 func (*PlexProgress) ProtoMessage() {}
 
 func (x *PlexProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2842,7 +2949,7 @@ func (x *PlexProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexProgress.ProtoReflect.Descriptor instead.
 func (*PlexProgress) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PlexProgress) GetNumber() uint32 {
@@ -2897,7 +3004,7 @@ type ScrubState struct {
 
 func (x *ScrubState) Reset() {
 	*x = ScrubState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2909,7 +3016,7 @@ func (x *ScrubState) String() string {
 func (*ScrubState) ProtoMessage() {}
 
 func (x *ScrubState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2922,7 +3029,7 @@ func (x *ScrubState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubState.ProtoReflect.Descriptor instead.
 func (*ScrubState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ScrubState) GetRunning() bool {
@@ -2992,7 +3099,7 @@ type SnapshotsState struct {
 
 func (x *SnapshotsState) Reset() {
 	*x = SnapshotsState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3111,7 @@ func (x *SnapshotsState) String() string {
 func (*SnapshotsState) ProtoMessage() {}
 
 func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3124,7 @@ func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
 func (*SnapshotsState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SnapshotsState) GetReady() bool {
@@ -3081,7 +3188,7 @@ type MomentState struct {
 
 func (x *MomentState) Reset() {
 	*x = MomentState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3200,7 @@ func (x *MomentState) String() string {
 func (*MomentState) ProtoMessage() {}
 
 func (x *MomentState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3213,7 @@ func (x *MomentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
 func (*MomentState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MomentState) GetId() uint64 {
@@ -3174,7 +3281,7 @@ type FillState struct {
 
 func (x *FillState) Reset() {
 	*x = FillState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3293,7 @@ func (x *FillState) String() string {
 func (*FillState) ProtoMessage() {}
 
 func (x *FillState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3306,7 @@ func (x *FillState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillState.ProtoReflect.Descriptor instead.
 func (*FillState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FillState) GetId() uint64 {
@@ -3255,7 +3362,7 @@ type CacheState struct {
 
 func (x *CacheState) Reset() {
 	*x = CacheState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3374,7 @@ func (x *CacheState) String() string {
 func (*CacheState) ProtoMessage() {}
 
 func (x *CacheState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3387,7 @@ func (x *CacheState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
 func (*CacheState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CacheState) GetReady() bool {
@@ -3333,7 +3440,7 @@ type SnapshotsChanged struct {
 
 func (x *SnapshotsChanged) Reset() {
 	*x = SnapshotsChanged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3452,7 @@ func (x *SnapshotsChanged) String() string {
 func (*SnapshotsChanged) ProtoMessage() {}
 
 func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3465,7 @@ func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
 func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 type ChangesRequest struct {
@@ -3378,7 +3485,7 @@ type ChangesRequest struct {
 
 func (x *ChangesRequest) Reset() {
 	*x = ChangesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3497,7 @@ func (x *ChangesRequest) String() string {
 func (*ChangesRequest) ProtoMessage() {}
 
 func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3510,7 @@ func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
 func (*ChangesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ChangesRequest) GetVolume() []byte {
@@ -3452,7 +3559,7 @@ type TrackRequest struct {
 
 func (x *TrackRequest) Reset() {
 	*x = TrackRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3464,7 +3571,7 @@ func (x *TrackRequest) String() string {
 func (*TrackRequest) ProtoMessage() {}
 
 func (x *TrackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3477,7 +3584,7 @@ func (x *TrackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackRequest.ProtoReflect.Descriptor instead.
 func (*TrackRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TrackRequest) GetVolume() []byte {
@@ -3502,7 +3609,7 @@ type TrackResponse struct {
 
 func (x *TrackResponse) Reset() {
 	*x = TrackResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3621,7 @@ func (x *TrackResponse) String() string {
 func (*TrackResponse) ProtoMessage() {}
 
 func (x *TrackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3634,7 @@ func (x *TrackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackResponse.ProtoReflect.Descriptor instead.
 func (*TrackResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 type ChangesResponse struct {
@@ -3544,7 +3651,7 @@ type ChangesResponse struct {
 
 func (x *ChangesResponse) Reset() {
 	*x = ChangesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3556,7 +3663,7 @@ func (x *ChangesResponse) String() string {
 func (*ChangesResponse) ProtoMessage() {}
 
 func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3569,7 +3676,7 @@ func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
 func (*ChangesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ChangesResponse) GetRanges() []*Range {
@@ -3603,7 +3710,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3722,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3735,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Range) GetOffset() int64 {
@@ -3653,7 +3760,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3665,7 +3772,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3678,7 +3785,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -3705,7 +3812,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3717,7 +3824,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3730,7 +3837,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -3924,7 +4031,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +4043,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4056,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -4001,7 +4108,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4013,7 +4120,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4026,7 +4133,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -4067,7 +4174,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4079,7 +4186,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4092,7 +4199,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -4121,7 +4228,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4133,7 +4240,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4146,7 +4253,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -4182,7 +4289,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4301,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4314,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -4251,7 +4358,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4263,7 +4370,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4276,7 +4383,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -4315,7 +4422,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4434,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4447,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
 }
 
 type ExportRequest struct {
@@ -4360,7 +4467,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4372,7 +4479,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4385,7 +4492,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -4486,7 +4593,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4498,7 +4605,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4511,7 +4618,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -4545,7 +4652,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4557,7 +4664,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4570,7 +4677,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -4595,7 +4702,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4607,7 +4714,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4620,7 +4727,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -4664,7 +4771,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4783,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +4796,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -4715,7 +4822,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4834,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4847,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -4768,7 +4875,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4780,7 +4887,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4793,7 +4900,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExportState) GetName() string {
@@ -4850,7 +4957,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4862,7 +4969,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4875,7 +4982,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -4907,7 +5014,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4919,7 +5026,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4932,7 +5039,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{74}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{76}
 }
 
 type ScrubRequest struct {
@@ -4950,7 +5057,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5069,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5082,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{75}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -5014,7 +5121,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5133,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5146,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{76}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{78}
 }
 
 type TraceRequest struct {
@@ -5053,7 +5160,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5065,7 +5172,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5078,7 +5185,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{77}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -5104,7 +5211,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5223,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5236,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{78}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -5156,7 +5263,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[79]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5275,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[79]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5181,7 +5288,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{79}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -5336,16 +5443,17 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
 	"\tuntouched\x18\x03 \x01(\bR\tuntouched\"\x10\n" +
 	"\x0eRemoveResponse\"\x0e\n" +
-	"\fStateRequest\"\xe7\x01\n" +
+	"\fStateRequest\"\x93\x02\n" +
 	"\rStateResponse\x120\n" +
 	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\x126\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1c.holdfast.iod.v1.VolumeStateR\avolumes\x12\x12\n" +
 	"\x04left\x18\x03 \x03(\fR\x04left\x12&\n" +
 	"\x0fknows_hole_maps\x18\x04 \x01(\bR\rknowsHoleMaps\x120\n" +
-	"\x05loops\x18\x05 \x03(\v2\x1a.holdfast.iod.v1.LoopStateR\x05loops\"9\n" +
+	"\x05loops\x18\x05 \x03(\v2\x1a.holdfast.iod.v1.LoopStateR\x05loops\x12*\n" +
+	"\x10knows_encryption\x18\x8c\x01 \x01(\bR\x0fknowsEncryption\"9\n" +
 	"\tLoopState\x12\x12\n" +
 	"\x04busy\x18\x01 \x01(\x03R\x04busy\x12\x18\n" +
-	"\avolumes\x18\x02 \x03(\fR\avolumes\"\xe5\x04\n" +
+	"\avolumes\x18\x02 \x03(\fR\avolumes\"\xfe\x04\n" +
 	"\vVolumeState\x12.\n" +
 	"\x05table\x18\x01 \x01(\v2\x18.holdfast.table.v1.TableR\x05table\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x125\n" +
@@ -5358,7 +5466,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05scrub\x18* \x01(\v2\x1b.holdfast.iod.v1.ScrubStateR\x05scrub\x12:\n" +
 	"\brelayout\x18< \x01(\v2\x1e.holdfast.iod.v1.RelayoutStateR\brelayout\x12:\n" +
 	"\bshifting\x18= \x01(\v2\x1e.holdfast.iod.v1.ShiftingStateR\bshifting\x124\n" +
-	"\areplica\x18Z \x01(\v2\x1a.holdfast.replica.v1.StateR\areplica\"V\n" +
+	"\areplica\x18Z \x01(\v2\x1a.holdfast.replica.v1.StateR\areplica\x12\x17\n" +
+	"\x06locked\x18\x8c\x01 \x01(\bR\x06locked\">\n" +
+	"\rUnlockRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x15\n" +
+	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\"\x10\n" +
+	"\x0eUnlockResponse\"V\n" +
 	"\x10ReplicateRequest\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\fR\x03log\x120\n" +
 	"\x05order\x18\x02 \x01(\v2\x1a.holdfast.replica.v1.OrderR\x05order\"H\n" +
@@ -5601,7 +5714,7 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x03R\x06length\x12\x12\n" +
 	"\x04took\x18\x06 \x01(\x03R\x04took\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error2\xac\r\n" +
+	"\x05error\x18\a \x01(\tR\x05error2\xf7\r\n" +
 	"\n" +
 	"IodService\x12R\n" +
 	"\tOpenDisks\x12!.holdfast.iod.v1.OpenDisksRequest\x1a\".holdfast.iod.v1.OpenDisksResponse\x12O\n" +
@@ -5617,6 +5730,7 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06Remove\x12\x1e.holdfast.iod.v1.RemoveRequest\x1a\x1f.holdfast.iod.v1.RemoveResponse\x12K\n" +
 	"\x05State\x12\x1d.holdfast.iod.v1.StateRequest\x1a\x1e.holdfast.iod.v1.StateResponse\"\x03\x90\x02\x01\x12@\n" +
 	"\x05Watch\x12\x1d.holdfast.iod.v1.WatchRequest\x1a\x16.holdfast.iod.v1.Event0\x01\x12I\n" +
+	"\x06Unlock\x12\x1e.holdfast.iod.v1.UnlockRequest\x1a\x1f.holdfast.iod.v1.UnlockResponse\x12I\n" +
 	"\x06Export\x12\x1e.holdfast.iod.v1.ExportRequest\x1a\x1f.holdfast.iod.v1.ExportResponse\x12O\n" +
 	"\bUnexport\x12 .holdfast.iod.v1.UnexportRequest\x1a!.holdfast.iod.v1.UnexportResponse\x12F\n" +
 	"\x05Scrub\x12\x1d.holdfast.iod.v1.ScrubRequest\x1a\x1e.holdfast.iod.v1.ScrubResponse\x12Q\n" +
@@ -5640,7 +5754,7 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
 	(*MeasureRequest)(nil),     // 1: holdfast.iod.v1.MeasureRequest
@@ -5673,61 +5787,63 @@ var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*StateResponse)(nil),      // 28: holdfast.iod.v1.StateResponse
 	(*LoopState)(nil),          // 29: holdfast.iod.v1.LoopState
 	(*VolumeState)(nil),        // 30: holdfast.iod.v1.VolumeState
-	(*ReplicateRequest)(nil),   // 31: holdfast.iod.v1.ReplicateRequest
-	(*ReplicateResponse)(nil),  // 32: holdfast.iod.v1.ReplicateResponse
-	(*HolesRequest)(nil),       // 33: holdfast.iod.v1.HolesRequest
-	(*HolesResponse)(nil),      // 34: holdfast.iod.v1.HolesResponse
-	(*DigestRequest)(nil),      // 35: holdfast.iod.v1.DigestRequest
-	(*DigestResponse)(nil),     // 36: holdfast.iod.v1.DigestResponse
-	(*RelayoutState)(nil),      // 37: holdfast.iod.v1.RelayoutState
-	(*ShiftingState)(nil),      // 38: holdfast.iod.v1.ShiftingState
-	(*HeatRequest)(nil),        // 39: holdfast.iod.v1.HeatRequest
-	(*HeatResponse)(nil),       // 40: holdfast.iod.v1.HeatResponse
-	(*RelayoutReady)(nil),      // 41: holdfast.iod.v1.RelayoutReady
-	(*Counters)(nil),           // 42: holdfast.iod.v1.Counters
-	(*MirrorState)(nil),        // 43: holdfast.iod.v1.MirrorState
-	(*Damaged)(nil),            // 44: holdfast.iod.v1.Damaged
-	(*PlexProgress)(nil),       // 45: holdfast.iod.v1.PlexProgress
-	(*ScrubState)(nil),         // 46: holdfast.iod.v1.ScrubState
-	(*SnapshotsState)(nil),     // 47: holdfast.iod.v1.SnapshotsState
-	(*MomentState)(nil),        // 48: holdfast.iod.v1.MomentState
-	(*FillState)(nil),          // 49: holdfast.iod.v1.FillState
-	(*CacheState)(nil),         // 50: holdfast.iod.v1.CacheState
-	(*SnapshotsChanged)(nil),   // 51: holdfast.iod.v1.SnapshotsChanged
-	(*ChangesRequest)(nil),     // 52: holdfast.iod.v1.ChangesRequest
-	(*TrackRequest)(nil),       // 53: holdfast.iod.v1.TrackRequest
-	(*TrackResponse)(nil),      // 54: holdfast.iod.v1.TrackResponse
-	(*ChangesResponse)(nil),    // 55: holdfast.iod.v1.ChangesResponse
-	(*Range)(nil),              // 56: holdfast.iod.v1.Range
-	(*WatchRequest)(nil),       // 57: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 58: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 59: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 60: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 61: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 62: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 63: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 64: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 65: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 66: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 67: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 68: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 69: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 70: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 71: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 72: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 73: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 74: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 75: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 76: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 77: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 78: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 79: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 80: holdfast.table.v1.Table
-	(*replicapb.State)(nil),    // 81: holdfast.replica.v1.State
-	(*replicapb.Order)(nil),    // 82: holdfast.replica.v1.Order
-	(*replicapb.Answer)(nil),   // 83: holdfast.replica.v1.Answer
-	(tablepb.PlexState)(0),     // 84: holdfast.table.v1.PlexState
-	(*replicapb.News)(nil),     // 85: holdfast.replica.v1.News
+	(*UnlockRequest)(nil),      // 31: holdfast.iod.v1.UnlockRequest
+	(*UnlockResponse)(nil),     // 32: holdfast.iod.v1.UnlockResponse
+	(*ReplicateRequest)(nil),   // 33: holdfast.iod.v1.ReplicateRequest
+	(*ReplicateResponse)(nil),  // 34: holdfast.iod.v1.ReplicateResponse
+	(*HolesRequest)(nil),       // 35: holdfast.iod.v1.HolesRequest
+	(*HolesResponse)(nil),      // 36: holdfast.iod.v1.HolesResponse
+	(*DigestRequest)(nil),      // 37: holdfast.iod.v1.DigestRequest
+	(*DigestResponse)(nil),     // 38: holdfast.iod.v1.DigestResponse
+	(*RelayoutState)(nil),      // 39: holdfast.iod.v1.RelayoutState
+	(*ShiftingState)(nil),      // 40: holdfast.iod.v1.ShiftingState
+	(*HeatRequest)(nil),        // 41: holdfast.iod.v1.HeatRequest
+	(*HeatResponse)(nil),       // 42: holdfast.iod.v1.HeatResponse
+	(*RelayoutReady)(nil),      // 43: holdfast.iod.v1.RelayoutReady
+	(*Counters)(nil),           // 44: holdfast.iod.v1.Counters
+	(*MirrorState)(nil),        // 45: holdfast.iod.v1.MirrorState
+	(*Damaged)(nil),            // 46: holdfast.iod.v1.Damaged
+	(*PlexProgress)(nil),       // 47: holdfast.iod.v1.PlexProgress
+	(*ScrubState)(nil),         // 48: holdfast.iod.v1.ScrubState
+	(*SnapshotsState)(nil),     // 49: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 50: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 51: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 52: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 53: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 54: holdfast.iod.v1.ChangesRequest
+	(*TrackRequest)(nil),       // 55: holdfast.iod.v1.TrackRequest
+	(*TrackResponse)(nil),      // 56: holdfast.iod.v1.TrackResponse
+	(*ChangesResponse)(nil),    // 57: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 58: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 59: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 60: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 61: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 62: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 63: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 64: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 65: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 66: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 67: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 68: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 69: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 70: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 71: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 72: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 73: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 74: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 75: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 76: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 77: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 78: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 79: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 80: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 81: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 82: holdfast.table.v1.Table
+	(*replicapb.State)(nil),    // 83: holdfast.replica.v1.State
+	(*replicapb.Order)(nil),    // 84: holdfast.replica.v1.Order
+	(*replicapb.Answer)(nil),   // 85: holdfast.replica.v1.Answer
+	(tablepb.PlexState)(0),     // 86: holdfast.table.v1.PlexState
+	(*replicapb.News)(nil),     // 87: holdfast.replica.v1.News
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	8,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
@@ -5735,52 +5851,52 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	4,  // 2: holdfast.iod.v1.Paths.paths:type_name -> holdfast.iod.v1.Path
 	0,  // 3: holdfast.iod.v1.SetPathsRequest.disks:type_name -> holdfast.iod.v1.Disk
 	7,  // 4: holdfast.iod.v1.SetPathsResponse.paths:type_name -> holdfast.iod.v1.PathState
-	42, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
+	44, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
 	0,  // 6: holdfast.iod.v1.ShareRequest.disks:type_name -> holdfast.iod.v1.Disk
 	10, // 7: holdfast.iod.v1.ShareRequest.servers:type_name -> holdfast.iod.v1.DiskServer
 	0,  // 8: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
 	16, // 9: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	42, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	80, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	44, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
+	82, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
 	16, // 12: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
 	30, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
 	29, // 14: holdfast.iod.v1.StateResponse.loops:type_name -> holdfast.iod.v1.LoopState
-	80, // 15: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
-	42, // 16: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
-	43, // 17: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	72, // 18: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	47, // 19: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
-	50, // 20: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
-	46, // 21: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	37, // 22: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
-	38, // 23: holdfast.iod.v1.VolumeState.shifting:type_name -> holdfast.iod.v1.ShiftingState
-	81, // 24: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
-	82, // 25: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
-	83, // 26: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
-	45, // 27: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	46, // 28: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	44, // 29: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	84, // 30: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	48, // 31: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
-	49, // 32: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
-	56, // 33: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
-	56, // 34: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
-	59, // 35: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	61, // 36: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	41, // 37: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
-	62, // 38: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	63, // 39: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	65, // 40: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	60, // 41: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	64, // 42: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	51, // 43: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
-	85, // 44: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
-	68, // 45: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	69, // 46: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	70, // 47: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	67, // 48: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	72, // 49: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	79, // 50: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	82, // 15: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	44, // 16: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
+	45, // 17: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
+	74, // 18: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	49, // 19: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	52, // 20: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	48, // 21: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	39, // 22: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
+	40, // 23: holdfast.iod.v1.VolumeState.shifting:type_name -> holdfast.iod.v1.ShiftingState
+	83, // 24: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
+	84, // 25: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
+	85, // 26: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
+	47, // 27: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	48, // 28: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	46, // 29: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	86, // 30: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	50, // 31: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	51, // 32: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	58, // 33: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
+	58, // 34: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	61, // 35: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	63, // 36: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	43, // 37: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
+	64, // 38: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	65, // 39: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	67, // 40: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	62, // 41: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	66, // 42: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	53, // 43: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	87, // 44: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
+	70, // 45: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	71, // 46: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	72, // 47: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	69, // 48: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	74, // 49: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	81, // 50: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
 	14, // 51: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
 	5,  // 52: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
 	1,  // 53: holdfast.iod.v1.IodService.Measure:input_type -> holdfast.iod.v1.MeasureRequest
@@ -5792,41 +5908,43 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	23, // 59: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
 	25, // 60: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
 	27, // 61: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	57, // 62: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	66, // 63: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	73, // 64: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	75, // 65: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	52, // 66: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
-	53, // 67: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
-	31, // 68: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
-	33, // 69: holdfast.iod.v1.IodService.Holes:input_type -> holdfast.iod.v1.HolesRequest
-	35, // 70: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
-	39, // 71: holdfast.iod.v1.IodService.Heat:input_type -> holdfast.iod.v1.HeatRequest
-	77, // 72: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	15, // 73: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	6,  // 74: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
-	2,  // 75: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
-	18, // 76: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	20, // 77: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	11, // 78: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	13, // 79: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	22, // 80: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	24, // 81: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	26, // 82: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	28, // 83: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	58, // 84: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	71, // 85: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	74, // 86: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	76, // 87: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	55, // 88: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
-	54, // 89: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
-	32, // 90: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
-	34, // 91: holdfast.iod.v1.IodService.Holes:output_type -> holdfast.iod.v1.HolesResponse
-	36, // 92: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
-	40, // 93: holdfast.iod.v1.IodService.Heat:output_type -> holdfast.iod.v1.HeatResponse
-	78, // 94: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	73, // [73:95] is the sub-list for method output_type
-	51, // [51:73] is the sub-list for method input_type
+	59, // 62: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	31, // 63: holdfast.iod.v1.IodService.Unlock:input_type -> holdfast.iod.v1.UnlockRequest
+	68, // 64: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	75, // 65: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	77, // 66: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	54, // 67: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	55, // 68: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
+	33, // 69: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
+	35, // 70: holdfast.iod.v1.IodService.Holes:input_type -> holdfast.iod.v1.HolesRequest
+	37, // 71: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
+	41, // 72: holdfast.iod.v1.IodService.Heat:input_type -> holdfast.iod.v1.HeatRequest
+	79, // 73: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	15, // 74: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	6,  // 75: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
+	2,  // 76: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
+	18, // 77: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	20, // 78: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	11, // 79: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	13, // 80: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	22, // 81: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	24, // 82: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	26, // 83: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	28, // 84: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	60, // 85: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	32, // 86: holdfast.iod.v1.IodService.Unlock:output_type -> holdfast.iod.v1.UnlockResponse
+	73, // 87: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	76, // 88: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	78, // 89: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	57, // 90: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	56, // 91: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
+	34, // 92: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
+	36, // 93: holdfast.iod.v1.IodService.Holes:output_type -> holdfast.iod.v1.HolesResponse
+	38, // 94: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
+	42, // 95: holdfast.iod.v1.IodService.Heat:output_type -> holdfast.iod.v1.HeatResponse
+	80, // 96: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	74, // [74:97] is the sub-list for method output_type
+	51, // [51:74] is the sub-list for method input_type
 	51, // [51:51] is the sub-list for extension type_name
 	51, // [51:51] is the sub-list for extension extendee
 	0,  // [0:51] is the sub-list for field type_name
@@ -5837,7 +5955,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[58].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[60].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
 		(*Event_RelayoutReady)(nil),
@@ -5849,7 +5967,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_SnapshotsChanged)(nil),
 		(*Event_Replica)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[66].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[68].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -5861,7 +5979,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   80,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

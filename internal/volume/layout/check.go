@@ -29,6 +29,7 @@ func Check(g *recordpb.Group) error {
 		}
 		c.relayout(v)
 		c.replica(v)
+		c.encryption(v)
 	}
 	c.shiftings()
 	c.transfer()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/keywrap"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
@@ -39,7 +40,8 @@ func (c *checker) config(r *replicapb.Config) {
 	for i, v := range r.Volumes {
 		c.say(CheckName("volume", v.Name))
 		if names[v.Name] || v.Number == 0 || i > 0 && v.Number <= r.Volumes[i-1].Number || v.Length <= 0 ||
-			v.BlockSize != 512 && v.BlockSize != 4096 || v.RegionShift < minRegionShift || v.RegionShift > 62 {
+			v.BlockSize != 512 && v.BlockSize != 4096 || v.RegionShift < minRegionShift || v.RegionShift > 62 ||
+			len(v.KeyCheck) != 0 && len(v.KeyCheck) != keywrap.CheckSize {
 			c.errorf("replica %s describes volume %q wrongly, or twice", r.Name, v.Name)
 		}
 		names[v.Name] = true

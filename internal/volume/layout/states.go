@@ -49,6 +49,9 @@ func Change(old, next *recordpb.Group) error {
 	if err := changeReplicas(old, next); err != nil {
 		return err
 	}
+	if err := changeEncryption(old, next); err != nil {
+		return err
+	}
 	return changeSnapshots(old, next)
 }
 

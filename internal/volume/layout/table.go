@@ -17,6 +17,7 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 		t.Limits = &tablepb.Limits{Iops: l.Iops, Bandwidth: l.Bandwidth, Burst: l.Burst}
 	}
 	t.Priority = priorityOf(g, v)
+	t.KeyCheck = v.Encryption.GetKeyCheck()
 	t.Snapshots, t.Cache = snapshotsTable(g, v), cacheTable(g, v)
 	t.Checked = v.Log || v.Cache != nil || v.Replica != nil
 	t.Replica, t.Binding = replicaTable(g, v), bindingTable(g, v)

@@ -30,7 +30,8 @@ const (
 func mayZero(q proto.Message) bool {
 	switch q.(type) {
 	case *v1.CreateVolumeRequest, *v1.ResizeVolumeRequest, *v1.ResizeReplicaRequest, *v1.CreateReplicaRequest,
-		*v1.AddSecondaryRequest, *v1.AddReplicaVolumesRequest, *v1.RepairReplicaRequest:
+		*v1.AddSecondaryRequest, *v1.AddReplicaVolumesRequest, *v1.RepairReplicaRequest,
+		*v1.BeginEncryptedCopyRequest:
 		return true
 	}
 	return false

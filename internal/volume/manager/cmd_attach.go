@@ -16,7 +16,10 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 	if q.Here {
 		return s.attachHere(ctx, q)
 	}
-	g, _, err := s.find(q.Volume)
+	g, found, err := s.find(q.Volume)
+	if err == nil {
+		err = s.needKey(g.Config(), found)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -50,6 +50,9 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 			switch {
 			case v.Stopped || !records.Startable(v):
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
+			case v.Encryption != nil && !q.KnowsEncryption:
+				return nil, refused("volume %s is encrypted, and node %s runs a release without encryption: upgrade it",
+					q.Volume, u.Node)
 			case v.Attached:
 				return nil, refused("volume %s is attached wherever its group is imported: holdfast volume detach "+
 					"%s first",
@@ -125,6 +128,9 @@ func modeOf(u *recordpb.User) string {
 func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest) (*v1.AttachVolumeResponse, error) {
 	c := s.cluster
 	g, v, err := c.findShared(ctx, q.Volume)
+	if err == nil {
+		err = s.needKey(g.Config, v)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +155,7 @@ func (c *cluster) tellMaster(
 	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, q *v1.SetVolumeUserRequest,
 ) error {
 	q.User.Node = c.Node()
+	q.KnowsEncryption = true
 	q.Volume = g.Config.Name + "/" + v.Name
 	if master := c.OtherMaster(g); master != nil {
 		_, err := c.Forward(ctx, master, q, calls.IodTimeout)

@@ -68,6 +68,10 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		ReadPolicy: q.ReadPolicy,
 		Comment:    q.Comment, Tags: q.Tags,
 	}
+	encrypted, err := g.newEncrypting(ctx, q.Encryption, q.DryRun)
+	if err != nil {
+		return nil, err
+	}
 	create := func(next *recordpb.Group) (*recordpb.Volume, error) {
 		next = g.Allocatable(next, nil)
 		if q.Size == 0 {
@@ -83,7 +87,8 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		}
 		v, err := layout.Create(next, spec, s.newID)
 		if err == nil {
-			err = cmp.Or(checkReadPolicy(v, spec.ReadPolicy), records.CheckAnnotations(spec.Comment, spec.Tags))
+			err = cmp.Or(checkReadPolicy(v, spec.ReadPolicy), records.CheckAnnotations(spec.Comment, spec.Tags),
+				encrypted.apply(next, v))
 		}
 		if err == nil {
 			v.ScrubSchedule = scrub.UsualSchedule(s.Date())
@@ -99,7 +104,7 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		}
 		info := describe(c, v, nil)
 		info.Conditions = []string{"nothing was made: --dry-run"}
-		return &v1.CreateVolumeResponse{Volume: info}, nil
+		return &v1.CreateVolumeResponse{Volume: info, Notes: encrypted.notes}, nil
 	}
 	err = g.Edit(ctx, records.ByCaller(ctx, "volume create "+spec.Name), false, func(next *recordpb.Group) error {
 		v, err := create(next)
@@ -115,7 +120,9 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	return &v1.CreateVolumeResponse{Volume: s.info(ctx, g, spec.Name)}, nil
+	return &v1.CreateVolumeResponse{
+		Volume: s.info(ctx, g, spec.Name), RecoveryKey: encrypted.recoveryKey, Notes: encrypted.notes,
+	}, nil
 }
 
 func (s volumeService) Largest(_ context.Context, q *v1.LargestVolumeRequest) (*v1.LargestVolumeResponse, error) {

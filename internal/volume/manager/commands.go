@@ -62,7 +62,7 @@ func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer 
 	if q, ok := q.(*v1.RehearseCommandRequest); ok {
 		return m.rehearse(ctx, from, q)
 	}
-	all := slices.Concat(m.commands(), m.snapshots.Commands(), m.sites.Commands())
+	all := slices.Concat(m.commands(), m.keyCommands(), m.snapshots.Commands(), m.sites.Commands())
 	i := slices.IndexFunc(all, func(c calls.Command) bool { return c.Takes(q) })
 	if i < 0 {
 		return nil, invalid("%s is not a command of the volume manager", proto.MessageName(q))

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/unlocking"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/writeload"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -36,6 +37,8 @@ type Config struct {
 	Paths Paths
 	// LoadFiles is nil where write loads are not recorded.
 	LoadFiles writeload.Files
+	// KeyStore is nil where no volume can be encrypted.
+	KeyStore KeyStore
 
 	Machine Machine
 	Tools   Tools
@@ -120,6 +123,7 @@ type (
 	FileSystems = core.FileSystems
 	Freezing    = core.Freezing
 	Thaw        = core.Thaw
+	KeyStore    = unlocking.Store
 	Sites       = replication.Sites
 	LocalSite   = replication.LocalSite
 	OtherSite   = replication.OtherSite

@@ -33,7 +33,7 @@ const (
 // keepFollowing the cluster's records.
 func (c *cluster) keepFollowing() {
 	m := c.m
-	news := func() [2]uint64 { return [2]uint64{c.news, m.iod.incarnation} }
+	news := func() [3]uint64 { return [3]uint64{c.news, m.iod.incarnation, m.keyNews()} }
 	calls.Keep(m.life, m.Scheduler, calls.LookEvery, news, func() error {
 		return m.warnOnce(c.follow(m.life), "volumes of other nodes can't be followed yet")
 	})
@@ -163,11 +163,17 @@ func (c *cluster) use(
 	}
 	t := &tablepb.Table{
 		Volume: id, Name: name, Generation: g.Config.Generation, BlockSize: served.BlockSize, ReadOnly: readOnly,
-		Root: &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},
+		Root:     &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},
+		KeyCheck: served.KeyCheck,
 	}
 	if live == nil || !sameTable(live.Table, t) {
 		if err := m.iod.loadAside(ctx, g.Config, t); err != nil {
 			return err
+		}
+	}
+	if v.Encryption != nil && (live == nil || live.Locked) {
+		if err := m.unlock(ctx, id, v.Encryption); err != nil {
+			return fmt.Errorf("volume %s is locked: %w", name, err)
 		}
 	}
 	if socket := m.socketOf("here", g.Config, v); exportAt(state, id, socket) == nil {

@@ -11,7 +11,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/keypb"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
@@ -34,7 +36,7 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c calls.Command) (
 	switch q.(type) {
 	case *v1.ResizeFileSystemRequest, *v1.ReclaimSpaceRequest:
 		limit = longTimeout
-	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest:
+	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest, *v1.ListVolumeKeysRequest, *v1.UnlockVolumeRequest:
 		return c.Run(ctx, q)
 	}
 	if name == "" || from.Local || isHere(q) || aboutDevices(q) || m.lookup(name) != nil {
@@ -44,6 +46,11 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c calls.Command) (
 	to := m.cluster.OtherMaster(g)
 	if to == nil {
 		return c.Run(ctx, q)
+	}
+	if create, _ := q.(*v1.CreateVolumeRequest); create.GetEncryption() != nil { // an older master would ignore that
+		if err := records.NeedLevel(g.Config, terms.EncryptionLevel, "encryption"); err != nil {
+			return nil, err
+		}
 	}
 	q, err := m.cluster.shareNamedDisks(ctx, g.Config, q)
 	if err != nil {
@@ -77,6 +84,9 @@ func aboutDevices(q proto.Message) bool {
 // admit a command of another node: only one about a shared group that is here, or is to be.
 func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 	if q, ok := q.(*v1.ImportDiskGroupRequest); ok && q.Shared && !q.Force && !q.ClearLock {
+		return nil
+	}
+	if _, ok := q.(*keypb.OfferRequest); ok {
 		return nil
 	}
 	if aboutDevices(q) {

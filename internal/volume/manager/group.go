@@ -38,6 +38,10 @@ type group struct {
 	zeroes   *zeroing.Space
 	// unpresented say why a socket, a block device or a listener could not be made, by the identities of volumes.
 	unpresented map[string]string
+	// locked says, by identity, why iod has not got the key of a volume.
+	locked map[string]error
+	// unlocking is set from the moment that iod gets a key until the volume is presented.
+	unlocking bool
 	// usages are those of the volumes that somebody has asked about, by identity.
 	usages map[string]*usage
 
@@ -112,7 +116,7 @@ func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
 func (g *group) start() {
 	tried := false
 	g.m.Go(func() {
-		news := func() [2]uint64 { return [2]uint64{g.alignWakeups, g.m.iod.incarnation} }
+		news := func() [3]uint64 { return [3]uint64{g.alignWakeups, g.m.iod.incarnation, g.m.keyNews()} }
 		calls.Keep(g.life, g.m.Scheduler, time.Minute, news, func() error {
 			defer g.m.Lock(&g.change)()
 			err := g.align(g.life)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/unlocking"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -59,7 +60,7 @@ func describe(g *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *v
 		Layout:     cmp.Or(v.Rules.GetLayout(), records.RoleOf(v)),
 		ReadPolicy: cmp.Or(v.ReadPolicy, "select"), Comment: v.Comment, Tags: v.Tags, ReadOnly: v.ReadOnly,
 		Users: usersOf(v), Relayout: relayoutInfo(v), DirtyLimit: v.DirtyLimit, Scrub: scrub.Info(v),
-		Priority: layout.PriorityName(g, v),
+		Priority: layout.PriorityName(g, v), Encryption: unlocking.Describe(v.Encryption),
 	}
 	if l := v.Limits; l != nil {
 		burst := durationpb.New(time.Duration(l.Burst) * time.Millisecond)
@@ -174,6 +175,8 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 			deviceFault(live))
 	case failure != "":
 		j.Say("%s", failure)
+	case live.Locked && v.Encryption != nil:
+		info.State = g.judgeLock(&j, info, v)
 	case info.DevicePending && g.unpresented[string(v.Id)] != "":
 		j.Say("its block device can't be made, which is tried again and again: %s", g.unpresented[string(v.Id)])
 	case g.unpresented[string(v.Id)] != "":

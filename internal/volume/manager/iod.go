@@ -32,6 +32,8 @@ type dataPath struct {
 	incarnation uint64
 	// knowsHoleMaps is the last incarnation that has said so.
 	knowsHoleMaps uint64
+	// knowsEncryption is the same for that.
+	knowsEncryption uint64
 }
 
 var errNoIod error = calls.IodError{Err: Unavailable.Errorf("it does not run")}
@@ -100,6 +102,11 @@ func (d *dataPath) prepare(
 			return err
 		}
 	}
+	if slices.ContainsFunc(tables, func(t *tablepb.Table) bool { return len(t.KeyCheck) > 0 }) {
+		if err := d.needEncryption(ctx); err != nil {
+			return err
+		}
+	}
 	return calls.Tell(ctx, d, &iodpb.PrepareRequest{
 		Tables: tables, HoldLimit: uint32(calls.HoldLimit / time.Millisecond), Moments: moments,
 		MappedMirrors: mappedMirrors(decided, tables), Group: decided.GetId(),
@@ -121,6 +128,23 @@ func (d *dataPath) needHoleMaps(ctx context.Context) error {
 			layout.HoleMapLevel)
 	}
 	d.knowsHoleMaps = life
+	return nil
+}
+
+// needEncryption refuses an iod of an older release. That would present ciphertext, and store plaintext.
+func (d *dataPath) needEncryption(ctx context.Context) error {
+	life := d.incarnation
+	if d.up && d.knowsEncryption == life {
+		return nil
+	}
+	state, err := d.State(ctx)
+	if err != nil {
+		return err
+	}
+	if !state.KnowsEncryption {
+		return refused("iod is of an older release, which does not know encryption: run holdfast upgrade")
+	}
+	d.knowsEncryption = life
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 // LevelProtocol is the cluster's protocol from which on all nodes can import disk groups of level 2.
 const LevelProtocol = 2
 
-// holeMapProtocol is the same for level 3.
+// holeMapProtocol is the same for levels 3 and 4.
 const holeMapProtocol = 4
 
 // highestLevel that a group may get now. Any node may have to import it, also one that is not upgraded yet.

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/freezing"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/unlocking"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/writeload"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -36,6 +37,8 @@ type Manager struct {
 	freezes   *freezing.Service
 	snapshots *snapshotting.Node
 	sites     *replication.Node
+	// keys is nil without a KeyStore.
+	keys *unlocking.Keys
 
 	// admin is held while a group is imported or deported, or a disk is prepared. Take it before a group's locks.
 	admin fiber.Lock
@@ -68,6 +71,9 @@ func New(life context.Context, c Config) *Manager {
 	}
 	m.loads = writeload.New(&m.Env, loadedMachine{m})
 	m.iod = &dataPath{m: m}
+	if c.KeyStore != nil {
+		m.keys = unlocking.New(life, c.Scheduler, c.KeyStore)
+	}
 	m.devices = deviceWork{preferred: map[string]string{}}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
@@ -96,6 +102,10 @@ func (m *Manager) Start() {
 	}
 	m.Go(m.keepCheckingHealth)
 	m.Go(m.cluster.keepFollowing)
+	if m.keys != nil {
+		m.Go(m.keepOfferingKeys)
+		m.Go(m.keepSweepingKeys)
+	}
 	if m.LoadFiles != nil {
 		m.Go(m.keepSampling)
 	}

@@ -33,7 +33,7 @@ func (m *Manager) addParts() {
 func (g *group) addParts() {
 	offered := &core.Group{
 		Records: g, Observed: g, Node: g.m.node, Life: g.life,
-		Space: g, Zeroes: g.zeroes, Disks: g, Tables: groupForParts{g}, Users: g,
+		Space: g, Zeroes: g.zeroes, Disks: g, Tables: groupForParts{g}, Users: g, Keys: g,
 	}
 	g.snapshots = g.m.snapshots.NewGroup(offered)
 	g.replicas = g.m.sites.NewGroup(offered, g.snapshots)
@@ -89,7 +89,7 @@ func (g *group) AwaitsTables() bool {
 
 // AwaitsDevice implements [core.Observed].
 func (g *group) AwaitsDevice(state *iodpb.StateResponse) bool {
-	return g.starting && g.lacksDevice(state)
+	return g.starting && g.lacksDevice(state) || g.awaitsKey(state)
 }
 
 // View implements [core.Cluster].

@@ -27,7 +27,11 @@ const presentAtOnce = 64
 // present what iod serves: each volume on an NBD socket for root, those that are attached as block devices, and those
 // that other machines reach on their listeners. The caller has g.change.
 func (g *group) present(ctx context.Context) error {
+	defer func() { g.unlocking = false }()
 	state, err := g.m.iod.State(ctx)
+	if err == nil {
+		state, err = g.unlock(ctx, state)
+	}
 	if err != nil {
 		return err
 	}
@@ -59,6 +63,9 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 	var faults []error
 	if len(v.Users) > 0 || has(lentAddress) { // first, as they may be waiting
 		faults = append(faults, g.lend(ctx, v))
+	}
+	if state.Volume(v.Id).Locked {
+		return errors.Join(append(faults, fmt.Errorf("it is locked: %w", g.whyLocked(v)))...)
 	}
 	socket := m.socketOf("nbd", g.Config(), v)
 	if !has(socket) {

@@ -6,6 +6,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/unlocking"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -22,6 +23,7 @@ func freeByNode(c *recordpb.Group) map[string]int64 {
 func sharedVolume(c *recordpb.Group, v *recordpb.Volume) *v1.SharedVolume {
 	one := &v1.SharedVolume{Name: v.Name, Size: v.Length, Users: usersOf(v), Tags: v.Tags, Copies: map[string]bool{}}
 	one.Role = records.RoleOf(v)
+	one.Encryption = unlocking.Describe(v.Encryption)
 	if v.Snapshot != nil {
 		one.Source, one.TakenMs = layout.SourceOf(c, v).GetName(), v.Snapshot.Taken.AsTime().UnixMilli()
 	}

@@ -916,7 +916,9 @@ type Replica struct {
 	// It was the Primary, and has not followed another one since. A hint for when the log is lost.
 	Led bool `protobuf:"varint,62,opt,name=led,proto3" json:"led,omitempty"`
 	// The term of the last Primary that it has followed; 0: unknown. Also a hint for when the log is lost.
-	FollowedTerm  uint64 `protobuf:"varint,63,opt,name=followed_term,json=followedTerm,proto3" json:"followed_term,omitempty"`
+	FollowedTerm uint64 `protobuf:"varint,63,opt,name=followed_term,json=followedTerm,proto3" json:"followed_term,omitempty"`
+	// Level 4. The keys of volumes that this site has yet to create.
+	Keys          []*Encryption `protobuf:"bytes,140,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1056,13 @@ func (x *Replica) GetFollowedTerm() uint64 {
 		return x.FollowedTerm
 	}
 	return 0
+}
+
+func (x *Replica) GetKeys() []*Encryption {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
 }
 
 // Verification compares a Secondary with the Primary.
@@ -1933,7 +1942,9 @@ type Volume struct {
 	Torn          bool           `protobuf:"varint,93,opt,name=torn,proto3" json:"torn,omitempty"`
 	ScrubSchedule *ScrubSchedule `protobuf:"bytes,120,opt,name=scrub_schedule,json=scrubSchedule,proto3" json:"scrub_schedule,omitempty"`
 	// When a scrub has last reached its end.
-	Scrubbed      *timestamppb.Timestamp `protobuf:"bytes,121,opt,name=scrubbed,proto3" json:"scrubbed,omitempty"`
+	Scrubbed *timestamppb.Timestamp `protobuf:"bytes,121,opt,name=scrubbed,proto3" json:"scrubbed,omitempty"`
+	// Level 4. Its key and its sector size never change.
+	Encryption    *Encryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2213,6 +2224,139 @@ func (x *Volume) GetScrubbed() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Volume) GetEncryption() *Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+// Encryption of a volume. See docs/formats/volume-encryption.md.
+type Encryption struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The check value of its key, 16 bytes.
+	KeyCheck []byte `protobuf:"bytes,1,opt,name=key_check,json=keyCheck,proto3" json:"key_check,omitempty"`
+	// Bytes: the volume's block size.
+	SectorSize uint32 `protobuf:"varint,2,opt,name=sector_size,json=sectorSize,proto3" json:"sector_size,omitempty"`
+	// One for each way. None: this site has not got the key.
+	Wrappings     []*Wrapping `protobuf:"bytes,3,rep,name=wrappings,proto3" json:"wrappings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Encryption) Reset() {
+	*x = Encryption{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Encryption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Encryption) ProtoMessage() {}
+
+func (x *Encryption) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
+func (*Encryption) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Encryption) GetKeyCheck() []byte {
+	if x != nil {
+		return x.KeyCheck
+	}
+	return nil
+}
+
+func (x *Encryption) GetSectorSize() uint32 {
+	if x != nil {
+		return x.SectorSize
+	}
+	return 0
+}
+
+func (x *Encryption) GetWrappings() []*Wrapping {
+	if x != nil {
+		return x.Wrappings
+	}
+	return nil
+}
+
+// Wrapping is a volume's key, encrypted with the secret of one way to unlock.
+type Wrapping struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "cluster", "recovery", or the name of a key command.
+	Way           string `protobuf:"bytes,1,opt,name=way,proto3" json:"way,omitempty"`
+	Salt          []byte `protobuf:"bytes,2,opt,name=salt,proto3" json:"salt,omitempty"`
+	Box           []byte `protobuf:"bytes,3,opt,name=box,proto3" json:"box,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Wrapping) Reset() {
+	*x = Wrapping{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Wrapping) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Wrapping) ProtoMessage() {}
+
+func (x *Wrapping) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Wrapping.ProtoReflect.Descriptor instead.
+func (*Wrapping) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Wrapping) GetWay() string {
+	if x != nil {
+		return x.Way
+	}
+	return ""
+}
+
+func (x *Wrapping) GetSalt() []byte {
+	if x != nil {
+		return x.Salt
+	}
+	return nil
+}
+
+func (x *Wrapping) GetBox() []byte {
+	if x != nil {
+		return x.Box
+	}
+	return nil
+}
+
 // ScrubSchedule has a volume scrubbed without a command.
 type ScrubSchedule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2226,7 +2370,7 @@ type ScrubSchedule struct {
 
 func (x *ScrubSchedule) Reset() {
 	*x = ScrubSchedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2382,7 @@ func (x *ScrubSchedule) String() string {
 func (*ScrubSchedule) ProtoMessage() {}
 
 func (x *ScrubSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2395,7 @@ func (x *ScrubSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubSchedule.ProtoReflect.Descriptor instead.
 func (*ScrubSchedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ScrubSchedule) GetEvery() int64 {
@@ -2286,7 +2430,7 @@ type Relayout struct {
 
 func (x *Relayout) Reset() {
 	*x = Relayout{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2442,7 @@ func (x *Relayout) String() string {
 func (*Relayout) ProtoMessage() {}
 
 func (x *Relayout) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2455,7 @@ func (x *Relayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
 func (*Relayout) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Relayout) GetTo() *Volume {
@@ -2368,7 +2512,7 @@ type TierPolicy struct {
 
 func (x *TierPolicy) Reset() {
 	*x = TierPolicy{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2524,7 @@ func (x *TierPolicy) String() string {
 func (*TierPolicy) ProtoMessage() {}
 
 func (x *TierPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2537,7 @@ func (x *TierPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierPolicy.ProtoReflect.Descriptor instead.
 func (*TierPolicy) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TierPolicy) GetFastLimit() int64 {
@@ -2457,7 +2601,7 @@ type Shifting struct {
 
 func (x *Shifting) Reset() {
 	*x = Shifting{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2613,7 @@ func (x *Shifting) String() string {
 func (*Shifting) ProtoMessage() {}
 
 func (x *Shifting) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2626,7 @@ func (x *Shifting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shifting.ProtoReflect.Descriptor instead.
 func (*Shifting) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Shifting) GetVolume() []byte {
@@ -2545,7 +2689,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2701,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2714,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Shift) GetFrom() *Subdisk {
@@ -2601,7 +2745,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2757,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2770,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -2679,7 +2823,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2835,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +2848,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Snapshot) GetSource() []byte {
@@ -2808,7 +2952,7 @@ type Tracking struct {
 
 func (x *Tracking) Reset() {
 	*x = Tracking{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +2964,7 @@ func (x *Tracking) String() string {
 func (*Tracking) ProtoMessage() {}
 
 func (x *Tracking) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +2977,7 @@ func (x *Tracking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
 func (*Tracking) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Tracking) GetLog() []byte {
@@ -2888,7 +3032,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2900,7 +3044,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2913,7 +3057,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -2962,7 +3106,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2974,7 +3118,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2987,7 +3131,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -3023,7 +3167,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3035,7 +3179,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3048,7 +3192,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Cache) GetLimit() int64 {
@@ -3108,7 +3252,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3120,7 +3264,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3133,7 +3277,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Schedule) GetName() string {
@@ -3214,7 +3358,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3370,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3383,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *User) GetNode() string {
@@ -3286,7 +3430,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3442,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3455,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Listener) GetAddress() string {
@@ -3367,7 +3511,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3379,7 +3523,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3392,7 +3536,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Rules) GetLayout() string {
@@ -3469,7 +3613,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3481,7 +3625,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3494,7 +3638,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -3598,7 +3742,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3610,7 +3754,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3623,7 +3767,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -3642,7 +3786,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3654,7 +3798,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3667,7 +3811,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -3691,7 +3835,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3847,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3860,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -3773,7 +3917,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +3929,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +3942,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -3837,7 +3981,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +3993,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +4006,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -3911,7 +4055,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[37]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3923,7 +4067,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[37]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3936,7 +4080,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Task) GetKind() string {
@@ -4041,7 +4185,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
 	"Invitation\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x124\n" +
-	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\x8f\x04\n" +
+	"\aexpires\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\xc4\x04\n" +
 	"\aReplica\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bfounding\x18\x02 \x01(\bR\bfounding\x12\x16\n" +
@@ -4059,7 +4203,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\arenewal\x18< \x01(\v2\x1c.holdfast.replica.v1.RenewalR\arenewal\x12\x16\n" +
 	"\x06former\x18= \x03(\fR\x06former\x12\x10\n" +
 	"\x03led\x18> \x01(\bR\x03led\x12#\n" +
-	"\rfollowed_term\x18? \x01(\x04R\ffollowedTerm\"\xcc\x02\n" +
+	"\rfollowed_term\x18? \x01(\x04R\ffollowedTerm\x123\n" +
+	"\x04keys\x18\x8c\x01 \x03(\v2\x1e.holdfast.record.v1.EncryptionR\x04keys\"\xcc\x02\n" +
 	"\fVerification\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x120\n" +
@@ -4135,7 +4280,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x14\n" +
 	"\x05chunk\x18\x04 \x01(\x03R\x05chunk\x12\x14\n" +
-	"\x05empty\x18\x05 \x01(\bR\x05empty\"\xbd\v\n" +
+	"\x05empty\x18\x05 \x01(\bR\x05empty\"\xfe\v\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -4179,10 +4324,23 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"incomplete\x12\x12\n" +
 	"\x04torn\x18] \x01(\bR\x04torn\x12H\n" +
 	"\x0escrub_schedule\x18x \x01(\v2!.holdfast.record.v1.ScrubScheduleR\rscrubSchedule\x126\n" +
-	"\bscrubbed\x18y \x01(\v2\x1a.google.protobuf.TimestampR\bscrubbed\x1a7\n" +
+	"\bscrubbed\x18y \x01(\v2\x1a.google.protobuf.TimestampR\bscrubbed\x12?\n" +
+	"\n" +
+	"encryption\x18\x8c\x01 \x01(\v2\x1e.holdfast.record.v1.EncryptionR\n" +
+	"encryption\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"U\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"\x86\x01\n" +
+	"\n" +
+	"Encryption\x12\x1b\n" +
+	"\tkey_check\x18\x01 \x01(\fR\bkeyCheck\x12\x1f\n" +
+	"\vsector_size\x18\x02 \x01(\rR\n" +
+	"sectorSize\x12:\n" +
+	"\twrappings\x18\x03 \x03(\v2\x1c.holdfast.record.v1.WrappingR\twrappings\"B\n" +
+	"\bWrapping\x12\x10\n" +
+	"\x03way\x18\x01 \x01(\tR\x03way\x12\x12\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x10\n" +
+	"\x03box\x18\x03 \x01(\fR\x03box\"U\n" +
 	"\rScrubSchedule\x12\x14\n" +
 	"\x05every\x18\x01 \x01(\x03R\x05every\x12.\n" +
 	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\"\xb2\x01\n" +
@@ -4375,7 +4533,7 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(ShiftPhase)(0),               // 0: holdfast.record.v1.ShiftPhase
 	(SnapshotUse)(0),              // 1: holdfast.record.v1.SnapshotUse
@@ -4398,113 +4556,118 @@ var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(*Disk)(nil),                  // 18: holdfast.record.v1.Disk
 	(*HoleMap)(nil),               // 19: holdfast.record.v1.HoleMap
 	(*Volume)(nil),                // 20: holdfast.record.v1.Volume
-	(*ScrubSchedule)(nil),         // 21: holdfast.record.v1.ScrubSchedule
-	(*Relayout)(nil),              // 22: holdfast.record.v1.Relayout
-	(*TierPolicy)(nil),            // 23: holdfast.record.v1.TierPolicy
-	(*Shifting)(nil),              // 24: holdfast.record.v1.Shifting
-	(*Shift)(nil),                 // 25: holdfast.record.v1.Shift
-	(*Limits)(nil),                // 26: holdfast.record.v1.Limits
-	(*Snapshot)(nil),              // 27: holdfast.record.v1.Snapshot
-	(*Tracking)(nil),              // 28: holdfast.record.v1.Tracking
-	(*Fill)(nil),                  // 29: holdfast.record.v1.Fill
-	(*Point)(nil),                 // 30: holdfast.record.v1.Point
-	(*Cache)(nil),                 // 31: holdfast.record.v1.Cache
-	(*Schedule)(nil),              // 32: holdfast.record.v1.Schedule
-	(*User)(nil),                  // 33: holdfast.record.v1.User
-	(*Listener)(nil),              // 34: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 35: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 36: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 37: holdfast.record.v1.Area
-	(*Column)(nil),                // 38: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 39: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 40: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 41: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 42: holdfast.record.v1.Task
-	nil,                           // 43: holdfast.record.v1.Volume.TagsEntry
-	(*replicapb.ReplacedKey)(nil), // 44: holdfast.replica.v1.ReplacedKey
-	(*timestamppb.Timestamp)(nil), // 45: google.protobuf.Timestamp
-	(*replicapb.Config)(nil),      // 46: holdfast.replica.v1.Config
-	(*replicapb.Renewal)(nil),     // 47: holdfast.replica.v1.Renewal
-	(*replicapb.Binding)(nil),     // 48: holdfast.replica.v1.Binding
+	(*Encryption)(nil),            // 21: holdfast.record.v1.Encryption
+	(*Wrapping)(nil),              // 22: holdfast.record.v1.Wrapping
+	(*ScrubSchedule)(nil),         // 23: holdfast.record.v1.ScrubSchedule
+	(*Relayout)(nil),              // 24: holdfast.record.v1.Relayout
+	(*TierPolicy)(nil),            // 25: holdfast.record.v1.TierPolicy
+	(*Shifting)(nil),              // 26: holdfast.record.v1.Shifting
+	(*Shift)(nil),                 // 27: holdfast.record.v1.Shift
+	(*Limits)(nil),                // 28: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 29: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 30: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 31: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 32: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 33: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 34: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 35: holdfast.record.v1.User
+	(*Listener)(nil),              // 36: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 37: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 38: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 39: holdfast.record.v1.Area
+	(*Column)(nil),                // 40: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 41: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 42: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 43: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 44: holdfast.record.v1.Task
+	nil,                           // 45: holdfast.record.v1.Volume.TagsEntry
+	(*replicapb.ReplacedKey)(nil), // 46: holdfast.replica.v1.ReplacedKey
+	(*timestamppb.Timestamp)(nil), // 47: google.protobuf.Timestamp
+	(*replicapb.Config)(nil),      // 48: holdfast.replica.v1.Config
+	(*replicapb.Renewal)(nil),     // 49: holdfast.replica.v1.Renewal
+	(*replicapb.Binding)(nil),     // 50: holdfast.replica.v1.Binding
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
 	15, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
 	18, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
 	20, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	41, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	42, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	32, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	43, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	44, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	34, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
 	17, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
 	16, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
 	16, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
 	14, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
 	13, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
-	24, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
+	26, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
 	7,  // 12: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
 	6,  // 13: holdfast.record.v1.Group.deleted:type_name -> holdfast.record.v1.DeletedVolume
 	20, // 14: holdfast.record.v1.DeletedVolume.volume:type_name -> holdfast.record.v1.Volume
 	17, // 15: holdfast.record.v1.DeletedVolume.cause:type_name -> holdfast.record.v1.Cause
 	8,  // 16: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
 	9,  // 17: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
-	44, // 18: holdfast.record.v1.Site.replaced:type_name -> holdfast.replica.v1.ReplacedKey
-	45, // 19: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
-	45, // 20: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	46, // 21: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
+	46, // 18: holdfast.record.v1.Site.replaced:type_name -> holdfast.replica.v1.ReplacedKey
+	47, // 19: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
+	47, // 20: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	48, // 21: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
 	11, // 22: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
-	47, // 23: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
-	45, // 24: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
-	45, // 25: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
-	12, // 26: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
-	5,  // 27: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
-	17, // 28: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	45, // 29: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	19, // 30: holdfast.record.v1.Disk.hole_map:type_name -> holdfast.record.v1.HoleMap
-	36, // 31: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	43, // 32: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	35, // 33: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	27, // 34: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	31, // 35: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	28, // 36: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	34, // 37: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	33, // 38: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	26, // 39: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	22, // 40: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
-	23, // 41: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	10, // 42: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
-	48, // 43: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
-	21, // 44: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
-	45, // 45: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
-	45, // 46: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
-	20, // 47: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
-	45, // 48: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
-	0,  // 49: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
-	25, // 50: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
-	45, // 51: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
-	40, // 52: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
-	40, // 53: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
-	2,  // 54: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	45, // 55: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	3,  // 56: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	1,  // 57: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
-	29, // 58: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	30, // 59: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	30, // 60: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	45, // 61: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	4,  // 62: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	38, // 63: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	37, // 64: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	37, // 65: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	40, // 66: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	39, // 67: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	40, // 68: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	20, // 69: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	23, // 70: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	45, // 71: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	72, // [72:72] is the sub-list for method output_type
-	72, // [72:72] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	49, // 23: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
+	21, // 24: holdfast.record.v1.Replica.keys:type_name -> holdfast.record.v1.Encryption
+	47, // 25: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
+	47, // 26: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
+	12, // 27: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
+	5,  // 28: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
+	17, // 29: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	47, // 30: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	19, // 31: holdfast.record.v1.Disk.hole_map:type_name -> holdfast.record.v1.HoleMap
+	38, // 32: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	45, // 33: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	37, // 34: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	29, // 35: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	33, // 36: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	30, // 37: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	36, // 38: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	35, // 39: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	28, // 40: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	24, // 41: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	25, // 42: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	10, // 43: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
+	50, // 44: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
+	23, // 45: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
+	47, // 46: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
+	21, // 47: holdfast.record.v1.Volume.encryption:type_name -> holdfast.record.v1.Encryption
+	22, // 48: holdfast.record.v1.Encryption.wrappings:type_name -> holdfast.record.v1.Wrapping
+	47, // 49: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
+	20, // 50: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	47, // 51: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	0,  // 52: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
+	27, // 53: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
+	47, // 54: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
+	42, // 55: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
+	42, // 56: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
+	2,  // 57: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	47, // 58: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	3,  // 59: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	1,  // 60: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
+	31, // 61: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	32, // 62: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	32, // 63: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	47, // 64: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	4,  // 65: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	40, // 66: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	39, // 67: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	39, // 68: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	42, // 69: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	41, // 70: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	42, // 71: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	20, // 72: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	25, // 73: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	47, // 74: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -4512,7 +4675,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[34].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[36].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -4522,7 +4685,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

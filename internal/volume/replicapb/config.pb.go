@@ -392,7 +392,9 @@ type Volume struct {
 	Restorer string `protobuf:"bytes,12,opt,name=restorer,proto3" json:"restorer,omitempty"`
 	// In the log: a forced takeover, or a restore that was given up, has left a mix of older and newer blocks, and nobody
 	// has accepted that. From the volume manager: the last restore was given up.
-	Torn          bool `protobuf:"varint,13,opt,name=torn,proto3" json:"torn,omitempty"`
+	Torn bool `protobuf:"varint,13,opt,name=torn,proto3" json:"torn,omitempty"`
+	// The check value of its key. Empty: it is not encrypted.
+	KeyCheck      []byte `protobuf:"bytes,140,opt,name=key_check,json=keyCheck,proto3" json:"key_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +518,13 @@ func (x *Volume) GetTorn() bool {
 		return x.Torn
 	}
 	return false
+}
+
+func (x *Volume) GetKeyCheck() []byte {
+	if x != nil {
+		return x.KeyCheck
+	}
+	return nil
 }
 
 // Member is one site's copy.
@@ -1342,7 +1351,7 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	"\tmap_pages\x18\a \x01(\rR\bmapPages\x12\x19\n" +
 	"\blog_size\x18\b \x01(\x03R\alogSize\x12A\n" +
 	"\vcheckpoints\x18\t \x03(\v2\x1f.holdfast.replica.v1.CheckpointR\vcheckpoints\x122\n" +
-	"\x04sets\x18\x14 \x03(\v2\x1e.holdfast.replica.v1.VolumeSetR\x04sets\"\xe1\x02\n" +
+	"\x04sets\x18\x14 \x03(\v2\x1e.holdfast.replica.v1.VolumeSetR\x04sets\"\xff\x02\n" +
 	"\x06Volume\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\aR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1359,7 +1368,8 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	" \x01(\x03R\alacking\x12\x1c\n" +
 	"\trestoring\x18\v \x01(\bR\trestoring\x12\x1a\n" +
 	"\brestorer\x18\f \x01(\tR\brestorer\x12\x12\n" +
-	"\x04torn\x18\r \x01(\bR\x04torn\"\xac\x02\n" +
+	"\x04torn\x18\r \x01(\bR\x04torn\x12\x1c\n" +
+	"\tkey_check\x18\x8c\x01 \x01(\fR\bkeyCheck\"\xac\x02\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +

@@ -7,13 +7,16 @@ import (
 	"io"
 
 	"github.com/holdfast-ha/holdfast/internal/base/printable"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 const (
 	// protocol for ALPN. It never changes: the greeting has the versions, so that a refusal can name them.
 	protocol = "holdfast-replica"
-	// version is the only one that this program speaks.
-	version = 1
+	// version is the highest that this program speaks. It has the frames of the first, and stands for a member that
+	// knows encrypted volumes.
+	firstVersion, version = 1, 2
 	// maxText that the other side can have shown here, in bytes.
 	maxText = 4096
 )
@@ -57,17 +60,25 @@ func readGreeting(r io.Reader) (*greeting, error) {
 	return g, nil
 }
 
+// lowestVersion in which the members of a replica may speak.
+func lowestVersion(c *replicapb.Config) int {
+	if layout.ReplicatesEncrypted(c) {
+		return version
+	}
+	return firstVersion
+}
+
 // mismatch of the versions that two members speak, in words that hold at both sites.
-func mismatch(own string, g *greeting, other string) error {
-	if g.Lowest <= version && version <= g.Highest {
+func mismatch(own string, lowest int, g *greeting, other string) error {
+	if g.Lowest <= version && lowest <= g.Highest {
 		return nil
 	}
 	older := own
-	if g.Highest < version {
+	if g.Highest < lowest {
 		older = other
 	}
-	return fmt.Errorf("%s speaks versions %d to %d of the replication protocol and %s speaks version %d: "+
-		"upgrade Holdfast at %s", other, g.Lowest, g.Highest, own, version, older)
+	return fmt.Errorf("%s speaks versions %d to %d of the replication protocol and %s speaks versions %d to %d: "+
+		"upgrade Holdfast at %s", other, g.Lowest, g.Highest, own, lowest, version, older)
 }
 
 // PeerText makes the other side's words fit for a terminal.

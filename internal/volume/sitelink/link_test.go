@@ -149,15 +149,28 @@ func greet(t *testing.T, lowest, highest int) (*end, *tls.Conn, *greeting) {
 }
 
 func TestYoungerProtocol(t *testing.T) {
-	if _, _, g := greet(t, 1, 7); g.Refused != "" || g.Highest != 1 {
+	if _, _, g := greet(t, 1, 7); g.Refused != "" || g.Highest != 2 {
 		t.Errorf("one that also speaks version 1 gets %+v", g)
 	}
-	const want = "a speaks versions 2 to 3 of the replication protocol and b speaks version 1: upgrade Holdfast at b"
-	b, _, g := greet(t, 2, 3)
+	const want = "a speaks versions 3 to 4 of the replication protocol and b speaks versions 1 to 2: " +
+		"upgrade Holdfast at b"
+	b, _, g := greet(t, 3, 4)
 	if g.Refused != want {
 		t.Errorf("the refusal is %q", g.Refused)
 	}
 	b.troubled(want)
+}
+
+// TestEncryptedNeedsVersion2: an older member would present the ciphertext.
+func TestEncryptedNeedsVersion2(t *testing.T) {
+	old, c := &greeting{Lowest: 1, Highest: 1}, &replicapb.Config{Volumes: []*replicapb.Volume{{}}}
+	if err := mismatch("b", lowestVersion(c), old, "a"); err != nil {
+		t.Errorf("a plain replica: %v", err)
+	}
+	c.Volumes[0].KeyCheck = make([]byte, 16)
+	if err := mismatch("b", lowestVersion(c), old, "a"); err == nil || !strings.HasSuffix(err.Error(), "Holdfast at a") {
+		t.Errorf("an encrypted replica: %v", err)
+	}
 }
 
 // TestBadPieces: K4.

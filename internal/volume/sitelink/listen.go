@@ -111,7 +111,7 @@ func (p *Ports) answer(c net.Conn, config *tls.Config) error {
 	}
 	m, err := p.meet(theirs, t.ConnectionState())
 	if err != nil {
-		return errors.Join(err, (&greeting{Lowest: version, Highest: version, Refused: err.Error()}).write(t))
+		return errors.Join(err, (&greeting{Lowest: firstVersion, Highest: version, Refused: err.Error()}).write(t))
 	}
 	m.theirs, m.socket, m.tls, m.address = theirs, s, t, c.RemoteAddr().String()
 	m.own.Link, m.own.Join = theirs.Link, theirs.Join
@@ -146,7 +146,7 @@ func (d *Driver) admit(g *greeting, state tls.ConnectionState) (*peer, error) {
 			ServerName(m.identity.public) != state.ServerName || !PeerKeys(state).Are(p.other.Key, p.newest) {
 			continue
 		}
-		if err := mismatch(g.To, g, g.From); err != nil {
+		if err := mismatch(g.To, lowestVersion(m.table.Config), g, g.From); err != nil {
 			p.faults[""] = err.Error()
 			return nil, err
 		}

@@ -108,8 +108,8 @@ type meeting struct {
 
 func (p *peer) meeting() meeting {
 	return meeting{peer: p, chooses: p.chooses(), own: &greeting{
-		Lowest: version, Highest: version, Replica: p.table.Config.Id, From: p.table.Member, To: p.other.Name,
-		Round: p.round,
+		Lowest: lowestVersion(p.table.Config), Highest: version, Replica: p.table.Config.Id, From: p.table.Member,
+		To: p.other.Name, Round: p.round,
 	}}
 }
 
@@ -167,7 +167,7 @@ func (m meeting) call(ctx context.Context) error {
 	if m.theirs.Refused != "" {
 		return refusal(PeerText(m.theirs.Refused))
 	}
-	if err := mismatch(m.own.From, m.theirs, m.own.To); err != nil {
+	if err := mismatch(m.own.From, m.own.Lowest, m.theirs, m.own.To); err != nil {
 		return err
 	}
 	return m.settle()

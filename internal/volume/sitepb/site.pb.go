@@ -10,6 +10,7 @@ package sitepb
 
 import (
 	messages "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	recordpb "github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	replicapb "github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -478,7 +479,9 @@ type EnlistRequest struct {
 	// With dry_run: zero the space that the volumes would get.
 	ZeroAhead bool `protobuf:"varint,6,opt,name=zero_ahead,json=zeroAhead,proto3" json:"zero_ahead,omitempty"`
 	// Unset: as the volumes.
-	LogRules      *messages.VolumeRules `protobuf:"bytes,60,opt,name=log_rules,json=logRules,proto3" json:"log_rules,omitempty"`
+	LogRules *messages.VolumeRules `protobuf:"bytes,60,opt,name=log_rules,json=logRules,proto3" json:"log_rules,omitempty"`
+	// Of the encrypted volumes. A bunker gets none.
+	Keys          []*VolumeKey `protobuf:"bytes,140,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -562,6 +565,13 @@ func (x *EnlistRequest) GetLogRules() *messages.VolumeRules {
 	return nil
 }
 
+func (x *EnlistRequest) GetKeys() []*VolumeKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 type EnlistResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All that is in the way. With any, nothing was done.
@@ -572,9 +582,11 @@ type EnlistResponse struct {
 	// The site knows bunkers. An older one would make volumes.
 	KnowsBunkers bool `protobuf:"varint,3,opt,name=knows_bunkers,json=knowsBunkers,proto3" json:"knows_bunkers,omitempty"`
 	// The only mismatch is that space is still being zeroed. Ask again.
-	Zeroing       bool `protobuf:"varint,4,opt,name=zeroing,proto3" json:"zeroing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Zeroing bool `protobuf:"varint,4,opt,name=zeroing,proto3" json:"zeroing,omitempty"`
+	// The site knows encrypted volumes. An older one would present their ciphertext.
+	KnowsEncryption bool `protobuf:"varint,140,opt,name=knows_encryption,json=knowsEncryption,proto3" json:"knows_encryption,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EnlistResponse) Reset() {
@@ -642,6 +654,68 @@ func (x *EnlistResponse) GetZeroing() bool {
 	return false
 }
 
+func (x *EnlistResponse) GetKnowsEncryption() bool {
+	if x != nil {
+		return x.KnowsEncryption
+	}
+	return false
+}
+
+// VolumeKey is for a site to wrap. It comes only with a person's command: no site can ask for it.
+type VolumeKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its wrappings only name the ways, except that of the recovery key.
+	Encryption *recordpb.Encryption `protobuf:"bytes,1,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// Empty in a dry run.
+	Key           []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeKey) Reset() {
+	*x = VolumeKey{}
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeKey) ProtoMessage() {}
+
+func (x *VolumeKey) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeKey.ProtoReflect.Descriptor instead.
+func (*VolumeKey) Descriptor() ([]byte, []int) {
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *VolumeKey) GetEncryption() *recordpb.Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+func (x *VolumeKey) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
 type MembershipRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
@@ -651,7 +725,7 @@ type MembershipRequest struct {
 
 func (x *MembershipRequest) Reset() {
 	*x = MembershipRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[10]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +737,7 @@ func (x *MembershipRequest) String() string {
 func (*MembershipRequest) ProtoMessage() {}
 
 func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[10]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +750,7 @@ func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipRequest.ProtoReflect.Descriptor instead.
 func (*MembershipRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MembershipRequest) GetReplica() []byte {
@@ -704,7 +778,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[11]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +790,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[11]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +803,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MembershipResponse) GetStanding() Standing {
@@ -784,7 +858,7 @@ type ReviewRequest struct {
 
 func (x *ReviewRequest) Reset() {
 	*x = ReviewRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[12]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +870,7 @@ func (x *ReviewRequest) String() string {
 func (*ReviewRequest) ProtoMessage() {}
 
 func (x *ReviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[12]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +883,7 @@ func (x *ReviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviewRequest.ProtoReflect.Descriptor instead.
 func (*ReviewRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReviewRequest) GetReplica() []byte {
@@ -835,7 +909,7 @@ type ReviewResponse struct {
 
 func (x *ReviewResponse) Reset() {
 	*x = ReviewResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[13]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +921,7 @@ func (x *ReviewResponse) String() string {
 func (*ReviewResponse) ProtoMessage() {}
 
 func (x *ReviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[13]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +934,7 @@ func (x *ReviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviewResponse.ProtoReflect.Descriptor instead.
 func (*ReviewResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReviewResponse) GetNotes() []string {
@@ -876,14 +950,16 @@ type FitRequest struct {
 	// The added volumes may be there, and are overwritten.
 	Existing bool `protobuf:"varint,2,opt,name=existing,proto3" json:"existing,omitempty"`
 	// Names of the volumes that the configuration adds.
-	Added         []string `protobuf:"bytes,3,rep,name=added,proto3" json:"added,omitempty"`
+	Added []string `protobuf:"bytes,3,rep,name=added,proto3" json:"added,omitempty"`
+	// Of the added volumes, as in EnlistRequest.
+	Keys          []*VolumeKey `protobuf:"bytes,140,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FitRequest) Reset() {
 	*x = FitRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[14]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +971,7 @@ func (x *FitRequest) String() string {
 func (*FitRequest) ProtoMessage() {}
 
 func (x *FitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[14]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +984,7 @@ func (x *FitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FitRequest.ProtoReflect.Descriptor instead.
 func (*FitRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FitRequest) GetConfig() *replicapb.Config {
@@ -932,18 +1008,26 @@ func (x *FitRequest) GetAdded() []string {
 	return nil
 }
 
+func (x *FitRequest) GetKeys() []*VolumeKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 type FitResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Mismatches []string               `protobuf:"bytes,1,rep,name=mismatches,proto3" json:"mismatches,omitempty"`
 	// As in EnlistResponse.
-	Zeroing       bool `protobuf:"varint,2,opt,name=zeroing,proto3" json:"zeroing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Zeroing         bool `protobuf:"varint,2,opt,name=zeroing,proto3" json:"zeroing,omitempty"`
+	KnowsEncryption bool `protobuf:"varint,140,opt,name=knows_encryption,json=knowsEncryption,proto3" json:"knows_encryption,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FitResponse) Reset() {
 	*x = FitResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[15]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1039,7 @@ func (x *FitResponse) String() string {
 func (*FitResponse) ProtoMessage() {}
 
 func (x *FitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[15]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1052,7 @@ func (x *FitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FitResponse.ProtoReflect.Descriptor instead.
 func (*FitResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FitResponse) GetMismatches() []string {
@@ -985,6 +1069,13 @@ func (x *FitResponse) GetZeroing() bool {
 	return false
 }
 
+func (x *FitResponse) GetKnowsEncryption() bool {
+	if x != nil {
+		return x.KnowsEncryption
+	}
+	return false
+}
+
 type MigrateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
@@ -996,7 +1087,7 @@ type MigrateRequest struct {
 
 func (x *MigrateRequest) Reset() {
 	*x = MigrateRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[16]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1099,7 @@ func (x *MigrateRequest) String() string {
 func (*MigrateRequest) ProtoMessage() {}
 
 func (x *MigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[16]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1112,7 @@ func (x *MigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateRequest.ProtoReflect.Descriptor instead.
 func (*MigrateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MigrateRequest) GetReplica() []byte {
@@ -1054,7 +1145,7 @@ type RehearseMigrateRequest struct {
 
 func (x *RehearseMigrateRequest) Reset() {
 	*x = RehearseMigrateRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1157,7 @@ func (x *RehearseMigrateRequest) String() string {
 func (*RehearseMigrateRequest) ProtoMessage() {}
 
 func (x *RehearseMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1170,7 @@ func (x *RehearseMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RehearseMigrateRequest.ProtoReflect.Descriptor instead.
 func (*RehearseMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RehearseMigrateRequest) GetMigrate() *MigrateRequest {
@@ -1099,7 +1190,7 @@ type MigrateResponse struct {
 
 func (x *MigrateResponse) Reset() {
 	*x = MigrateResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1202,7 @@ func (x *MigrateResponse) String() string {
 func (*MigrateResponse) ProtoMessage() {}
 
 func (x *MigrateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1215,7 @@ func (x *MigrateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateResponse.ProtoReflect.Descriptor instead.
 func (*MigrateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MigrateResponse) GetHeld() int64 {
@@ -1143,7 +1234,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1246,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1259,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResumeRequest) GetReplica() []byte {
@@ -1186,7 +1277,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1289,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1302,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{21}
 }
 
 type DigestRequest struct {
@@ -1235,7 +1326,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1338,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1351,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DigestRequest) GetReplica() []byte {
@@ -1333,7 +1424,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1436,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1449,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -1398,7 +1489,7 @@ type MountsRequest struct {
 
 func (x *MountsRequest) Reset() {
 	*x = MountsRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +1501,7 @@ func (x *MountsRequest) String() string {
 func (*MountsRequest) ProtoMessage() {}
 
 func (x *MountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +1514,7 @@ func (x *MountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountsRequest.ProtoReflect.Descriptor instead.
 func (*MountsRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MountsRequest) GetReplica() []byte {
@@ -1443,7 +1534,7 @@ type MountsResponse struct {
 
 func (x *MountsResponse) Reset() {
 	*x = MountsResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1546,7 @@ func (x *MountsResponse) String() string {
 func (*MountsResponse) ProtoMessage() {}
 
 func (x *MountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1559,7 @@ func (x *MountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountsResponse.ProtoReflect.Descriptor instead.
 func (*MountsResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MountsResponse) GetUsers() string {
@@ -1487,7 +1578,7 @@ type PromotedRequest struct {
 
 func (x *PromotedRequest) Reset() {
 	*x = PromotedRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1590,7 @@ func (x *PromotedRequest) String() string {
 func (*PromotedRequest) ProtoMessage() {}
 
 func (x *PromotedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1603,7 @@ func (x *PromotedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotedRequest.ProtoReflect.Descriptor instead.
 func (*PromotedRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PromotedRequest) GetReplica() []byte {
@@ -1530,7 +1621,7 @@ type PromotedResponse struct {
 
 func (x *PromotedResponse) Reset() {
 	*x = PromotedResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1633,7 @@ func (x *PromotedResponse) String() string {
 func (*PromotedResponse) ProtoMessage() {}
 
 func (x *PromotedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,14 +1646,14 @@ func (x *PromotedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotedResponse.ProtoReflect.Descriptor instead.
 func (*PromotedResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{27}
 }
 
 var File_internal_volume_sitepb_site_proto protoreflect.FileDescriptor
 
 const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\n" +
-	"!internal/volume/sitepb/site.proto\x12\x10holdfast.site.v1\x1a\x1dapi/holdfast/v1/volumes.proto\x1a&internal/volume/replicapb/config.proto\"N\n" +
+	"!internal/volume/sitepb/site.proto\x12\x10holdfast.site.v1\x1a\x1dapi/holdfast/v1/volumes.proto\x1a%internal/volume/recordpb/record.proto\x1a&internal/volume/replicapb/config.proto\"N\n" +
 	"\x04Card\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x1c\n" +
@@ -1583,7 +1674,7 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\rGreetResponse\x12*\n" +
 	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\x12\x1d\n" +
 	"\n" +
-	"newest_key\x18\x02 \x01(\fR\tnewestKey\"\x99\x02\n" +
+	"newest_key\x18\x02 \x01(\fR\tnewestKey\"\xcb\x02\n" +
 	"\rEnlistRequest\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12.\n" +
@@ -1592,7 +1683,8 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
 	"zero_ahead\x18\x06 \x01(\bR\tzeroAhead\x125\n" +
-	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\"\xa8\x01\n" +
+	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\x120\n" +
+	"\x04keys\x18\x8c\x01 \x03(\v2\x1b.holdfast.site.v1.VolumeKeyR\x04keys\"\xd4\x01\n" +
 	"\x0eEnlistResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
@@ -1601,7 +1693,13 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\n" +
 	"places_log\x18< \x01(\bR\tplacesLog\x12#\n" +
 	"\rknows_bunkers\x18\x03 \x01(\bR\fknowsBunkers\x12\x18\n" +
-	"\azeroing\x18\x04 \x01(\bR\azeroing\"-\n" +
+	"\azeroing\x18\x04 \x01(\bR\azeroing\x12*\n" +
+	"\x10knows_encryption\x18\x8c\x01 \x01(\bR\x0fknowsEncryption\"b\n" +
+	"\tVolumeKey\x12>\n" +
+	"\n" +
+	"encryption\x18\x01 \x01(\v2\x1e.holdfast.record.v1.EncryptionR\n" +
+	"encryption\x12\x15\n" +
+	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\"-\n" +
 	"\x11MembershipRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"\xea\x01\n" +
 	"\x12MembershipResponse\x126\n" +
@@ -1617,17 +1715,19 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"membership\x18\x02 \x01(\v2$.holdfast.site.v1.MembershipResponseR\n" +
 	"membership\"&\n" +
 	"\x0eReviewResponse\x12\x14\n" +
-	"\x05notes\x18\x01 \x03(\tR\x05notes\"s\n" +
+	"\x05notes\x18\x01 \x03(\tR\x05notes\"\xa5\x01\n" +
 	"\n" +
 	"FitRequest\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12\x14\n" +
-	"\x05added\x18\x03 \x03(\tR\x05added\"G\n" +
+	"\x05added\x18\x03 \x03(\tR\x05added\x120\n" +
+	"\x04keys\x18\x8c\x01 \x03(\v2\x1b.holdfast.site.v1.VolumeKeyR\x04keys\"s\n" +
 	"\vFitResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
 	"mismatches\x12\x18\n" +
-	"\azeroing\x18\x02 \x01(\bR\azeroing\"W\n" +
+	"\azeroing\x18\x02 \x01(\bR\azeroing\x12*\n" +
+	"\x10knows_encryption\x18\x8c\x01 \x01(\bR\x0fknowsEncryption\"W\n" +
 	"\x0eMigrateRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1b\n" +
@@ -1694,7 +1794,7 @@ func file_internal_volume_sitepb_site_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_sitepb_site_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(Standing)(0),                  // 0: holdfast.site.v1.Standing
 	(*Card)(nil),                   // 1: holdfast.site.v1.Card
@@ -1707,26 +1807,28 @@ var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(*GreetResponse)(nil),          // 8: holdfast.site.v1.GreetResponse
 	(*EnlistRequest)(nil),          // 9: holdfast.site.v1.EnlistRequest
 	(*EnlistResponse)(nil),         // 10: holdfast.site.v1.EnlistResponse
-	(*MembershipRequest)(nil),      // 11: holdfast.site.v1.MembershipRequest
-	(*MembershipResponse)(nil),     // 12: holdfast.site.v1.MembershipResponse
-	(*ReviewRequest)(nil),          // 13: holdfast.site.v1.ReviewRequest
-	(*ReviewResponse)(nil),         // 14: holdfast.site.v1.ReviewResponse
-	(*FitRequest)(nil),             // 15: holdfast.site.v1.FitRequest
-	(*FitResponse)(nil),            // 16: holdfast.site.v1.FitResponse
-	(*MigrateRequest)(nil),         // 17: holdfast.site.v1.MigrateRequest
-	(*RehearseMigrateRequest)(nil), // 18: holdfast.site.v1.RehearseMigrateRequest
-	(*MigrateResponse)(nil),        // 19: holdfast.site.v1.MigrateResponse
-	(*ResumeRequest)(nil),          // 20: holdfast.site.v1.ResumeRequest
-	(*ResumeResponse)(nil),         // 21: holdfast.site.v1.ResumeResponse
-	(*DigestRequest)(nil),          // 22: holdfast.site.v1.DigestRequest
-	(*DigestResponse)(nil),         // 23: holdfast.site.v1.DigestResponse
-	(*MountsRequest)(nil),          // 24: holdfast.site.v1.MountsRequest
-	(*MountsResponse)(nil),         // 25: holdfast.site.v1.MountsResponse
-	(*PromotedRequest)(nil),        // 26: holdfast.site.v1.PromotedRequest
-	(*PromotedResponse)(nil),       // 27: holdfast.site.v1.PromotedResponse
-	(*replicapb.Config)(nil),       // 28: holdfast.replica.v1.Config
-	(*messages.VolumeRules)(nil),   // 29: holdfast.v1.VolumeRules
-	(*replicapb.Member)(nil),       // 30: holdfast.replica.v1.Member
+	(*VolumeKey)(nil),              // 11: holdfast.site.v1.VolumeKey
+	(*MembershipRequest)(nil),      // 12: holdfast.site.v1.MembershipRequest
+	(*MembershipResponse)(nil),     // 13: holdfast.site.v1.MembershipResponse
+	(*ReviewRequest)(nil),          // 14: holdfast.site.v1.ReviewRequest
+	(*ReviewResponse)(nil),         // 15: holdfast.site.v1.ReviewResponse
+	(*FitRequest)(nil),             // 16: holdfast.site.v1.FitRequest
+	(*FitResponse)(nil),            // 17: holdfast.site.v1.FitResponse
+	(*MigrateRequest)(nil),         // 18: holdfast.site.v1.MigrateRequest
+	(*RehearseMigrateRequest)(nil), // 19: holdfast.site.v1.RehearseMigrateRequest
+	(*MigrateResponse)(nil),        // 20: holdfast.site.v1.MigrateResponse
+	(*ResumeRequest)(nil),          // 21: holdfast.site.v1.ResumeRequest
+	(*ResumeResponse)(nil),         // 22: holdfast.site.v1.ResumeResponse
+	(*DigestRequest)(nil),          // 23: holdfast.site.v1.DigestRequest
+	(*DigestResponse)(nil),         // 24: holdfast.site.v1.DigestResponse
+	(*MountsRequest)(nil),          // 25: holdfast.site.v1.MountsRequest
+	(*MountsResponse)(nil),         // 26: holdfast.site.v1.MountsResponse
+	(*PromotedRequest)(nil),        // 27: holdfast.site.v1.PromotedRequest
+	(*PromotedResponse)(nil),       // 28: holdfast.site.v1.PromotedResponse
+	(*replicapb.Config)(nil),       // 29: holdfast.replica.v1.Config
+	(*messages.VolumeRules)(nil),   // 30: holdfast.v1.VolumeRules
+	(*recordpb.Encryption)(nil),    // 31: holdfast.record.v1.Encryption
+	(*replicapb.Member)(nil),       // 32: holdfast.replica.v1.Member
 }
 var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 0: holdfast.site.v1.Token.site:type_name -> holdfast.site.v1.Card
@@ -1734,45 +1836,48 @@ var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 2: holdfast.site.v1.PairResponse.site:type_name -> holdfast.site.v1.Card
 	1,  // 3: holdfast.site.v1.GreetRequest.site:type_name -> holdfast.site.v1.Card
 	1,  // 4: holdfast.site.v1.GreetResponse.site:type_name -> holdfast.site.v1.Card
-	28, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
-	29, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
-	29, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
-	0,  // 8: holdfast.site.v1.MembershipResponse.standing:type_name -> holdfast.site.v1.Standing
-	30, // 9: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
-	12, // 10: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
-	28, // 11: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
-	17, // 12: holdfast.site.v1.RehearseMigrateRequest.migrate:type_name -> holdfast.site.v1.MigrateRequest
-	3,  // 13: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
-	5,  // 14: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
-	7,  // 15: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
-	9,  // 16: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
-	11, // 17: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
-	13, // 18: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
-	15, // 19: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
-	17, // 20: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
-	18, // 21: holdfast.site.v1.SiteService.RehearseMigrate:input_type -> holdfast.site.v1.RehearseMigrateRequest
-	24, // 22: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
-	26, // 23: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
-	20, // 24: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
-	22, // 25: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
-	4,  // 26: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
-	6,  // 27: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
-	8,  // 28: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
-	10, // 29: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
-	12, // 30: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
-	14, // 31: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
-	16, // 32: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
-	19, // 33: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
-	19, // 34: holdfast.site.v1.SiteService.RehearseMigrate:output_type -> holdfast.site.v1.MigrateResponse
-	25, // 35: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
-	27, // 36: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
-	21, // 37: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
-	23, // 38: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
-	26, // [26:39] is the sub-list for method output_type
-	13, // [13:26] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	29, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
+	30, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
+	30, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
+	11, // 8: holdfast.site.v1.EnlistRequest.keys:type_name -> holdfast.site.v1.VolumeKey
+	31, // 9: holdfast.site.v1.VolumeKey.encryption:type_name -> holdfast.record.v1.Encryption
+	0,  // 10: holdfast.site.v1.MembershipResponse.standing:type_name -> holdfast.site.v1.Standing
+	32, // 11: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
+	13, // 12: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
+	29, // 13: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
+	11, // 14: holdfast.site.v1.FitRequest.keys:type_name -> holdfast.site.v1.VolumeKey
+	18, // 15: holdfast.site.v1.RehearseMigrateRequest.migrate:type_name -> holdfast.site.v1.MigrateRequest
+	3,  // 16: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
+	5,  // 17: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
+	7,  // 18: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
+	9,  // 19: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
+	12, // 20: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
+	14, // 21: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
+	16, // 22: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
+	18, // 23: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
+	19, // 24: holdfast.site.v1.SiteService.RehearseMigrate:input_type -> holdfast.site.v1.RehearseMigrateRequest
+	25, // 25: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
+	27, // 26: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
+	21, // 27: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
+	23, // 28: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
+	4,  // 29: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
+	6,  // 30: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
+	8,  // 31: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
+	10, // 32: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
+	13, // 33: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
+	15, // 34: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
+	17, // 35: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
+	20, // 36: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
+	20, // 37: holdfast.site.v1.SiteService.RehearseMigrate:output_type -> holdfast.site.v1.MigrateResponse
+	26, // 38: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
+	28, // 39: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
+	22, // 40: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
+	24, // 41: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
+	29, // [29:42] is the sub-list for method output_type
+	16, // [16:29] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_sitepb_site_proto_init() }
@@ -1786,7 +1891,7 @@ func file_internal_volume_sitepb_site_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_sitepb_site_proto_rawDesc), len(file_internal_volume_sitepb_site_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

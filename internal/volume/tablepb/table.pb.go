@@ -223,7 +223,10 @@ type Table struct {
 	// Set: the volume is the log of a replica.
 	Replica *replicapb.Table `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
 	// Set: its writes go through such a log.
-	Binding       *replicapb.Binding `protobuf:"bytes,91,opt,name=binding,proto3" json:"binding,omitempty"`
+	Binding *replicapb.Binding `protobuf:"bytes,91,opt,name=binding,proto3" json:"binding,omitempty"`
+	// The check value of the key with which this node presents it, in sectors of block_size. Empty: it is not encrypted.
+	// An iod of an older release would ignore that: see StateResponse.
+	KeyCheck      []byte `protobuf:"bytes,140,opt,name=key_check,json=keyCheck,proto3" json:"key_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +362,13 @@ func (x *Table) GetReplica() *replicapb.Table {
 func (x *Table) GetBinding() *replicapb.Binding {
 	if x != nil {
 		return x.Binding
+	}
+	return nil
+}
+
+func (x *Table) GetKeyCheck() []byte {
+	if x != nil {
+		return x.KeyCheck
 	}
 	return nil
 }
@@ -1820,7 +1830,7 @@ var File_internal_volume_tablepb_table_proto protoreflect.FileDescriptor
 
 const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\xf3\x04\n" +
+	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\x91\x05\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1839,7 +1849,8 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\achecked\x18* \x01(\bR\achecked\x127\n" +
 	"\bshifting\x18< \x01(\v2\x1b.holdfast.table.v1.ShiftingR\bshifting\x124\n" +
 	"\areplica\x18Z \x01(\v2\x1a.holdfast.replica.v1.TableR\areplica\x126\n" +
-	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\"\x89\x01\n" +
+	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\x12\x1c\n" +
+	"\tkey_check\x18\x8c\x01 \x01(\fR\bkeyCheck\"\x89\x01\n" +
 	"\aHoleMap\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +

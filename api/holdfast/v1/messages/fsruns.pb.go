@@ -40,7 +40,9 @@ type CreateFSRequest struct {
 	// "served" or "gfs2". Empty: served.
 	Type string `protobuf:"bytes,8,opt,name=type,proto3" json:"type,omitempty"`
 	// Of a new GFS2. 0: one for each node.
-	Journals      uint32 `protobuf:"varint,9,opt,name=journals,proto3" json:"journals,omitempty"`
+	Journals uint32 `protobuf:"varint,9,opt,name=journals,proto3" json:"journals,omitempty"`
+	// The ways to unlock a new volume, as in NewEncryption. Empty: it is not encrypted.
+	Unlock        []string `protobuf:"bytes,140,rep,name=unlock,proto3" json:"unlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -136,6 +138,13 @@ func (x *CreateFSRequest) GetJournals() uint32 {
 		return x.Journals
 	}
 	return 0
+}
+
+func (x *CreateFSRequest) GetUnlock() []string {
+	if x != nil {
+		return x.Unlock
+	}
+	return nil
 }
 
 // DeleteFSRequest removes an unmounted file system with its resources.
@@ -498,7 +507,7 @@ var File_api_holdfast_v1_fsruns_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_fsruns_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/holdfast/v1/fsruns.proto\x12\vholdfast.v1\"\xee\x01\n" +
+	"\x1capi/holdfast/v1/fsruns.proto\x12\vholdfast.v1\"\x87\x02\n" +
 	"\x0fCreateFSRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x18\n" +
@@ -509,7 +518,8 @@ const file_api_holdfast_v1_fsruns_proto_rawDesc = "" +
 	"\x05nodes\x18\x06 \x03(\tR\x05nodes\x12\x14\n" +
 	"\x05adopt\x18\a \x01(\bR\x05adopt\x12\x12\n" +
 	"\x04type\x18\b \x01(\tR\x04type\x12\x1a\n" +
-	"\bjournals\x18\t \x01(\rR\bjournals\"B\n" +
+	"\bjournals\x18\t \x01(\rR\bjournals\x12\x17\n" +
+	"\x06unlock\x18\x8c\x01 \x03(\tR\x06unlock\"B\n" +
 	"\x0fDeleteFSRequest\x12\x0e\n" +
 	"\x02fs\x18\x01 \x01(\tR\x02fs\x12\x1f\n" +
 	"\vkeep_volume\x18\x02 \x01(\bR\n" +

@@ -1199,7 +1199,9 @@ type ServiceInfo struct {
 	// The other sites that can run it.
 	OtherSites []string `protobuf:"bytes,15,rep,name=other_sites,json=otherSites,proto3" json:"other_sites,omitempty"`
 	// Only in a list, and only if they were asked for.
-	Promises      []*Promise `protobuf:"bytes,16,rep,name=promises,proto3" json:"promises,omitempty"`
+	Promises []*Promise `protobuf:"bytes,16,rep,name=promises,proto3" json:"promises,omitempty"`
+	// Of its mirror. Unset: it is not encrypted, or that is not known.
+	Encryption    *VolumeEncryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1342,6 +1344,13 @@ func (x *ServiceInfo) GetOtherSites() []string {
 func (x *ServiceInfo) GetPromises() []*Promise {
 	if x != nil {
 		return x.Promises
+	}
+	return nil
+}
+
+func (x *ServiceInfo) GetEncryption() *VolumeEncryption {
+	if x != nil {
+		return x.Encryption
 	}
 	return nil
 }
@@ -1585,7 +1594,9 @@ type CreateServiceRequest struct {
 	// With a size and without disks, the space comes from the pool. This is as in TakeFromPoolRequest.
 	Copies uint32 `protobuf:"varint,30,opt,name=copies,proto3" json:"copies,omitempty"`
 	// Only prepare the nodes and an empty mirror, for a service of another site.
-	Original      *ServiceOriginal `protobuf:"bytes,40,opt,name=original,proto3" json:"original,omitempty"`
+	Original *ServiceOriginal `protobuf:"bytes,40,opt,name=original,proto3" json:"original,omitempty"`
+	// The ways to unlock its mirror, as in NewEncryption. Empty: it is not encrypted.
+	Unlock        []string `protobuf:"bytes,140,rep,name=unlock,proto3" json:"unlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1728,6 +1739,13 @@ func (x *CreateServiceRequest) GetCopies() uint32 {
 func (x *CreateServiceRequest) GetOriginal() *ServiceOriginal {
 	if x != nil {
 		return x.Original
+	}
+	return nil
+}
+
+func (x *CreateServiceRequest) GetUnlock() []string {
+	if x != nil {
+		return x.Unlock
 	}
 	return nil
 }
@@ -2105,7 +2123,9 @@ type ServiceRun struct {
 	StartedMs int64  `protobuf:"varint,14,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
 	EndedMs   int64  `protobuf:"varint,15,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
 	// Of a dry run with an original: the main group that this site would need.
-	Standby       *Group `protobuf:"bytes,40,opt,name=standby,proto3" json:"standby,omitempty"`
+	Standby *Group `protobuf:"bytes,40,opt,name=standby,proto3" json:"standby,omitempty"`
+	// Of a creation: as in its request. An older release, which would not encrypt, leaves it out.
+	Unlock        []string `protobuf:"bytes,140,rep,name=unlock,proto3" json:"unlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2248,6 +2268,13 @@ func (x *ServiceRun) GetEndedMs() int64 {
 func (x *ServiceRun) GetStandby() *Group {
 	if x != nil {
 		return x.Standby
+	}
+	return nil
+}
+
+func (x *ServiceRun) GetUnlock() []string {
+	if x != nil {
+		return x.Unlock
 	}
 	return nil
 }
@@ -2963,7 +2990,7 @@ var File_api_holdfast_v1_recipes_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1capi/holdfast/v1/health.proto\x1a\x1aapi/holdfast/v1/pool.proto\x1a!api/holdfast/v1/serviceruns.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1fapi/holdfast/v1/snapshots.proto\x1a\x1egoogle/protobuf/duration.proto\"\xa8\n" +
+	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1capi/holdfast/v1/health.proto\x1a\x1aapi/holdfast/v1/pool.proto\x1a!api/holdfast/v1/serviceruns.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1fapi/holdfast/v1/snapshots.proto\x1a api/holdfast/v1/volumekeys.proto\x1a\x1egoogle/protobuf/duration.proto\"\xa8\n" +
 	"\n" +
 	"\x06Recipe\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
@@ -3049,7 +3076,7 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x14ListServicesResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x124\n" +
 	"\bservices\x18\x02 \x03(\v2\x18.holdfast.v1.ServiceInfoR\bservices\x12)\n" +
-	"\x04kept\x18\x03 \x03(\v2\x15.holdfast.v1.KeptDataR\x04kept\"\x89\x04\n" +
+	"\x04kept\x18\x03 \x03(\v2\x15.holdfast.v1.KeptDataR\x04kept\"\xc9\x04\n" +
 	"\vServiceInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12\x16\n" +
@@ -3069,7 +3096,10 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"snapshotMs\x12\x1f\n" +
 	"\vother_sites\x18\x0f \x03(\tR\n" +
 	"otherSites\x120\n" +
-	"\bpromises\x18\x10 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\"J\n" +
+	"\bpromises\x18\x10 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\x12>\n" +
+	"\n" +
+	"encryption\x18\x8c\x01 \x01(\v2\x1d.holdfast.v1.VolumeEncryptionR\n" +
+	"encryption\"J\n" +
 	"\bKeptData\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12\x12\n" +
@@ -3084,7 +3114,7 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x06client\x18\x04 \x01(\tR\x06client\x127\n" +
 	"\tsnapshots\x18\x05 \x03(\v2\x19.holdfast.v1.SnapshotInfoR\tsnapshots\x120\n" +
 	"\bpromises\x18\x06 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\x12\x14\n" +
-	"\x05notes\x18\a \x03(\tR\x05notes\"\xaf\x04\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"\xc8\x04\n" +
 	"\x14CreateServiceRequest\x12\x16\n" +
 	"\x06recipe\x18\x01 \x01(\tR\x06recipe\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -3106,7 +3136,8 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\vno_firewall\x18\x0e \x01(\bR\n" +
 	"noFirewall\x12\x16\n" +
 	"\x06copies\x18\x1e \x01(\rR\x06copies\x128\n" +
-	"\boriginal\x18( \x01(\v2\x1c.holdfast.v1.ServiceOriginalR\boriginal\x1a=\n" +
+	"\boriginal\x18( \x01(\v2\x1c.holdfast.v1.ServiceOriginalR\boriginal\x12\x17\n" +
+	"\x06unlock\x18\x8c\x01 \x03(\tR\x06unlock\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
@@ -3127,7 +3158,7 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x17ListServiceRunsResponse\x12+\n" +
 	"\x04runs\x18\x01 \x03(\v2\x17.holdfast.v1.ServiceRunR\x04runs\"?\n" +
 	"\x12ServiceRunResponse\x12)\n" +
-	"\x03run\x18\x01 \x01(\v2\x17.holdfast.v1.ServiceRunR\x03run\"\xae\x05\n" +
+	"\x03run\x18\x01 \x01(\v2\x17.holdfast.v1.ServiceRunR\x03run\"\xc7\x05\n" +
 	"\n" +
 	"ServiceRun\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -3147,7 +3178,8 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x0e \x01(\x03R\tstartedMs\x12\x19\n" +
 	"\bended_ms\x18\x0f \x01(\x03R\aendedMs\x12,\n" +
-	"\astandby\x18( \x01(\v2\x12.holdfast.v1.GroupR\astandby\"\x8e\x01\n" +
+	"\astandby\x18( \x01(\v2\x12.holdfast.v1.GroupR\astandby\x12\x17\n" +
+	"\x06unlock\x18\x8c\x01 \x03(\tR\x06unlock\"\x8e\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_PLANNED\x10\x01\x12\x11\n" +
@@ -3305,10 +3337,11 @@ var file_api_holdfast_v1_recipes_proto_goTypes = []any{
 	(GroupState)(0),                 // 46: holdfast.v1.GroupState
 	(*FileSpace)(nil),               // 47: holdfast.v1.FileSpace
 	(*Promise)(nil),                 // 48: holdfast.v1.Promise
-	(*Service)(nil),                 // 49: holdfast.v1.Service
-	(*SnapshotInfo)(nil),            // 50: holdfast.v1.SnapshotInfo
-	(*durationpb.Duration)(nil),     // 51: google.protobuf.Duration
-	(*NodePool)(nil),                // 52: holdfast.v1.NodePool
+	(*VolumeEncryption)(nil),        // 49: holdfast.v1.VolumeEncryption
+	(*Service)(nil),                 // 50: holdfast.v1.Service
+	(*SnapshotInfo)(nil),            // 51: holdfast.v1.SnapshotInfo
+	(*durationpb.Duration)(nil),     // 52: google.protobuf.Duration
+	(*NodePool)(nil),                // 53: holdfast.v1.NodePool
 }
 var file_api_holdfast_v1_recipes_proto_depIdxs = []int32{
 	0,  // 0: holdfast.v1.Recipe.storage:type_name -> holdfast.v1.RecipeStorage
@@ -3329,56 +3362,57 @@ var file_api_holdfast_v1_recipes_proto_depIdxs = []int32{
 	47, // 15: holdfast.v1.ServiceInfo.space:type_name -> holdfast.v1.FileSpace
 	0,  // 16: holdfast.v1.ServiceInfo.storage:type_name -> holdfast.v1.RecipeStorage
 	48, // 17: holdfast.v1.ServiceInfo.promises:type_name -> holdfast.v1.Promise
-	45, // 18: holdfast.v1.ShowServiceResponse.source:type_name -> holdfast.v1.Source
-	15, // 19: holdfast.v1.ShowServiceResponse.service:type_name -> holdfast.v1.ServiceInfo
-	49, // 20: holdfast.v1.ShowServiceResponse.document:type_name -> holdfast.v1.Service
-	50, // 21: holdfast.v1.ShowServiceResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
-	48, // 22: holdfast.v1.ShowServiceResponse.promises:type_name -> holdfast.v1.Promise
-	42, // 23: holdfast.v1.CreateServiceRequest.parameters:type_name -> holdfast.v1.CreateServiceRequest.ParametersEntry
-	39, // 24: holdfast.v1.CreateServiceRequest.original:type_name -> holdfast.v1.ServiceOriginal
-	27, // 25: holdfast.v1.ListServiceRunsResponse.runs:type_name -> holdfast.v1.ServiceRun
-	27, // 26: holdfast.v1.ServiceRunResponse.run:type_name -> holdfast.v1.ServiceRun
-	3,  // 27: holdfast.v1.ServiceRun.state:type_name -> holdfast.v1.ServiceRun.State
-	28, // 28: holdfast.v1.ServiceRun.checks:type_name -> holdfast.v1.ServiceCheck
-	29, // 29: holdfast.v1.ServiceRun.steps:type_name -> holdfast.v1.ServiceStep
-	30, // 30: holdfast.v1.ServiceRun.pauses:type_name -> holdfast.v1.ServicePause
-	44, // 31: holdfast.v1.ServiceRun.standby:type_name -> holdfast.v1.Group
-	4,  // 32: holdfast.v1.ServiceCheck.result:type_name -> holdfast.v1.ServiceCheck.Result
-	5,  // 33: holdfast.v1.ServiceStep.state:type_name -> holdfast.v1.ServiceStep.State
-	51, // 34: holdfast.v1.ServicePause.pause:type_name -> google.protobuf.Duration
-	52, // 35: holdfast.v1.ListPoolResponse.nodes:type_name -> holdfast.v1.NodePool
-	43, // 36: holdfast.v1.ServiceOriginal.users:type_name -> holdfast.v1.ServiceOriginal.UsersEntry
-	11, // 37: holdfast.v1.RecipeService.List:input_type -> holdfast.v1.ListRecipesRequest
-	13, // 38: holdfast.v1.RecipeService.ListServices:input_type -> holdfast.v1.ListServicesRequest
-	17, // 39: holdfast.v1.RecipeService.ShowService:input_type -> holdfast.v1.ShowServiceRequest
-	19, // 40: holdfast.v1.RecipeService.Create:input_type -> holdfast.v1.CreateServiceRequest
-	20, // 41: holdfast.v1.RecipeService.Test:input_type -> holdfast.v1.TestServiceRequest
-	21, // 42: holdfast.v1.RecipeService.Delete:input_type -> holdfast.v1.DeleteServiceRequest
-	22, // 43: holdfast.v1.RecipeService.GetRun:input_type -> holdfast.v1.GetServiceRunRequest
-	24, // 44: holdfast.v1.RecipeService.ListRuns:input_type -> holdfast.v1.ListServiceRunsRequest
-	23, // 45: holdfast.v1.RecipeService.CancelRun:input_type -> holdfast.v1.CancelServiceRunRequest
-	31, // 46: holdfast.v1.RecipeService.ListPool:input_type -> holdfast.v1.ListPoolRequest
-	33, // 47: holdfast.v1.RecipeService.AddToPool:input_type -> holdfast.v1.AddToPoolRequest
-	35, // 48: holdfast.v1.RecipeService.RemoveFromPool:input_type -> holdfast.v1.RemoveFromPoolRequest
-	37, // 49: holdfast.v1.RecipeService.TakeFromPool:input_type -> holdfast.v1.TakeFromPoolRequest
-	12, // 50: holdfast.v1.RecipeService.List:output_type -> holdfast.v1.ListRecipesResponse
-	14, // 51: holdfast.v1.RecipeService.ListServices:output_type -> holdfast.v1.ListServicesResponse
-	18, // 52: holdfast.v1.RecipeService.ShowService:output_type -> holdfast.v1.ShowServiceResponse
-	26, // 53: holdfast.v1.RecipeService.Create:output_type -> holdfast.v1.ServiceRunResponse
-	26, // 54: holdfast.v1.RecipeService.Test:output_type -> holdfast.v1.ServiceRunResponse
-	26, // 55: holdfast.v1.RecipeService.Delete:output_type -> holdfast.v1.ServiceRunResponse
-	26, // 56: holdfast.v1.RecipeService.GetRun:output_type -> holdfast.v1.ServiceRunResponse
-	25, // 57: holdfast.v1.RecipeService.ListRuns:output_type -> holdfast.v1.ListServiceRunsResponse
-	26, // 58: holdfast.v1.RecipeService.CancelRun:output_type -> holdfast.v1.ServiceRunResponse
-	32, // 59: holdfast.v1.RecipeService.ListPool:output_type -> holdfast.v1.ListPoolResponse
-	34, // 60: holdfast.v1.RecipeService.AddToPool:output_type -> holdfast.v1.AddToPoolResponse
-	36, // 61: holdfast.v1.RecipeService.RemoveFromPool:output_type -> holdfast.v1.RemoveFromPoolResponse
-	38, // 62: holdfast.v1.RecipeService.TakeFromPool:output_type -> holdfast.v1.TakeFromPoolResponse
-	50, // [50:63] is the sub-list for method output_type
-	37, // [37:50] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	49, // 18: holdfast.v1.ServiceInfo.encryption:type_name -> holdfast.v1.VolumeEncryption
+	45, // 19: holdfast.v1.ShowServiceResponse.source:type_name -> holdfast.v1.Source
+	15, // 20: holdfast.v1.ShowServiceResponse.service:type_name -> holdfast.v1.ServiceInfo
+	50, // 21: holdfast.v1.ShowServiceResponse.document:type_name -> holdfast.v1.Service
+	51, // 22: holdfast.v1.ShowServiceResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
+	48, // 23: holdfast.v1.ShowServiceResponse.promises:type_name -> holdfast.v1.Promise
+	42, // 24: holdfast.v1.CreateServiceRequest.parameters:type_name -> holdfast.v1.CreateServiceRequest.ParametersEntry
+	39, // 25: holdfast.v1.CreateServiceRequest.original:type_name -> holdfast.v1.ServiceOriginal
+	27, // 26: holdfast.v1.ListServiceRunsResponse.runs:type_name -> holdfast.v1.ServiceRun
+	27, // 27: holdfast.v1.ServiceRunResponse.run:type_name -> holdfast.v1.ServiceRun
+	3,  // 28: holdfast.v1.ServiceRun.state:type_name -> holdfast.v1.ServiceRun.State
+	28, // 29: holdfast.v1.ServiceRun.checks:type_name -> holdfast.v1.ServiceCheck
+	29, // 30: holdfast.v1.ServiceRun.steps:type_name -> holdfast.v1.ServiceStep
+	30, // 31: holdfast.v1.ServiceRun.pauses:type_name -> holdfast.v1.ServicePause
+	44, // 32: holdfast.v1.ServiceRun.standby:type_name -> holdfast.v1.Group
+	4,  // 33: holdfast.v1.ServiceCheck.result:type_name -> holdfast.v1.ServiceCheck.Result
+	5,  // 34: holdfast.v1.ServiceStep.state:type_name -> holdfast.v1.ServiceStep.State
+	52, // 35: holdfast.v1.ServicePause.pause:type_name -> google.protobuf.Duration
+	53, // 36: holdfast.v1.ListPoolResponse.nodes:type_name -> holdfast.v1.NodePool
+	43, // 37: holdfast.v1.ServiceOriginal.users:type_name -> holdfast.v1.ServiceOriginal.UsersEntry
+	11, // 38: holdfast.v1.RecipeService.List:input_type -> holdfast.v1.ListRecipesRequest
+	13, // 39: holdfast.v1.RecipeService.ListServices:input_type -> holdfast.v1.ListServicesRequest
+	17, // 40: holdfast.v1.RecipeService.ShowService:input_type -> holdfast.v1.ShowServiceRequest
+	19, // 41: holdfast.v1.RecipeService.Create:input_type -> holdfast.v1.CreateServiceRequest
+	20, // 42: holdfast.v1.RecipeService.Test:input_type -> holdfast.v1.TestServiceRequest
+	21, // 43: holdfast.v1.RecipeService.Delete:input_type -> holdfast.v1.DeleteServiceRequest
+	22, // 44: holdfast.v1.RecipeService.GetRun:input_type -> holdfast.v1.GetServiceRunRequest
+	24, // 45: holdfast.v1.RecipeService.ListRuns:input_type -> holdfast.v1.ListServiceRunsRequest
+	23, // 46: holdfast.v1.RecipeService.CancelRun:input_type -> holdfast.v1.CancelServiceRunRequest
+	31, // 47: holdfast.v1.RecipeService.ListPool:input_type -> holdfast.v1.ListPoolRequest
+	33, // 48: holdfast.v1.RecipeService.AddToPool:input_type -> holdfast.v1.AddToPoolRequest
+	35, // 49: holdfast.v1.RecipeService.RemoveFromPool:input_type -> holdfast.v1.RemoveFromPoolRequest
+	37, // 50: holdfast.v1.RecipeService.TakeFromPool:input_type -> holdfast.v1.TakeFromPoolRequest
+	12, // 51: holdfast.v1.RecipeService.List:output_type -> holdfast.v1.ListRecipesResponse
+	14, // 52: holdfast.v1.RecipeService.ListServices:output_type -> holdfast.v1.ListServicesResponse
+	18, // 53: holdfast.v1.RecipeService.ShowService:output_type -> holdfast.v1.ShowServiceResponse
+	26, // 54: holdfast.v1.RecipeService.Create:output_type -> holdfast.v1.ServiceRunResponse
+	26, // 55: holdfast.v1.RecipeService.Test:output_type -> holdfast.v1.ServiceRunResponse
+	26, // 56: holdfast.v1.RecipeService.Delete:output_type -> holdfast.v1.ServiceRunResponse
+	26, // 57: holdfast.v1.RecipeService.GetRun:output_type -> holdfast.v1.ServiceRunResponse
+	25, // 58: holdfast.v1.RecipeService.ListRuns:output_type -> holdfast.v1.ListServiceRunsResponse
+	26, // 59: holdfast.v1.RecipeService.CancelRun:output_type -> holdfast.v1.ServiceRunResponse
+	32, // 60: holdfast.v1.RecipeService.ListPool:output_type -> holdfast.v1.ListPoolResponse
+	34, // 61: holdfast.v1.RecipeService.AddToPool:output_type -> holdfast.v1.AddToPoolResponse
+	36, // 62: holdfast.v1.RecipeService.RemoveFromPool:output_type -> holdfast.v1.RemoveFromPoolResponse
+	38, // 63: holdfast.v1.RecipeService.TakeFromPool:output_type -> holdfast.v1.TakeFromPoolResponse
+	51, // [51:64] is the sub-list for method output_type
+	38, // [38:51] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_recipes_proto_init() }
@@ -3392,6 +3426,7 @@ func file_api_holdfast_v1_recipes_proto_init() {
 	file_api_holdfast_v1_serviceruns_proto_init()
 	file_api_holdfast_v1_services_proto_init()
 	file_api_holdfast_v1_snapshots_proto_init()
+	file_api_holdfast_v1_volumekeys_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

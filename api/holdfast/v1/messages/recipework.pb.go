@@ -1123,6 +1123,7 @@ type SurveyedVolume struct {
 	Size int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// Of a snapshot: the volume that it shows.
 	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
+	Encrypted     bool   `protobuf:"varint,140,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1183,6 +1184,13 @@ func (x *SurveyedVolume) GetSource() string {
 		return x.Source
 	}
 	return ""
+}
+
+func (x *SurveyedVolume) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
 }
 
 type WorkRequest struct {
@@ -1997,9 +2005,11 @@ type WorkRequest_Mirror struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Disks []string               `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
 	// Of the disk group to import. Empty: make it.
-	GroupId       string `protobuf:"bytes,2,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	Size          int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	Mirrors       uint32 `protobuf:"varint,4,opt,name=mirrors,proto3" json:"mirrors,omitempty"`
+	GroupId string `protobuf:"bytes,2,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	Size    int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Mirrors uint32 `protobuf:"varint,4,opt,name=mirrors,proto3" json:"mirrors,omitempty"`
+	// As in CreateServiceRequest.
+	Unlock        []string `protobuf:"bytes,140,rep,name=unlock,proto3" json:"unlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2060,6 +2070,13 @@ func (x *WorkRequest_Mirror) GetMirrors() uint32 {
 		return x.Mirrors
 	}
 	return 0
+}
+
+func (x *WorkRequest_Mirror) GetUnlock() []string {
+	if x != nil {
+		return x.Unlock
+	}
+	return nil
 }
 
 // Fill makes the data unless they are there.
@@ -2330,15 +2347,16 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\bgroup_id\x18\x05 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06shared\x18\x06 \x01(\bR\x06shared\x125\n" +
 	"\avolumes\x18\a \x03(\v2\x1b.holdfast.v1.SurveyedVolumeR\avolumes\x12\x16\n" +
-	"\x06device\x18\b \x01(\tR\x06device\"\xc4\x01\n" +
+	"\x06device\x18\b \x01(\tR\x06device\"\xe3\x01\n" +
 	"\x0eSurveyedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\x04tags\x18\x02 \x03(\v2%.holdfast.v1.SurveyedVolume.TagsEntryR\x04tags\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x16\n" +
-	"\x06source\x18\x04 \x01(\tR\x06source\x1a7\n" +
+	"\x06source\x18\x04 \x01(\tR\x06source\x12\x1d\n" +
+	"\tencrypted\x18\x8c\x01 \x01(\bR\tencrypted\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x0f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x0f\n" +
 	"\vWorkRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12<\n" +
@@ -2395,12 +2413,13 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\x1a4\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\acontent\x18\x02 \x01(\tR\acontent\x1ag\n" +
+	"\acontent\x18\x02 \x01(\tR\acontent\x1a\x80\x01\n" +
 	"\x06Mirror\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\tR\x05disks\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x18\n" +
-	"\amirrors\x18\x04 \x01(\rR\amirrors\x1a\xae\x01\n" +
+	"\amirrors\x18\x04 \x01(\rR\amirrors\x12\x17\n" +
+	"\x06unlock\x18\x8c\x01 \x03(\tR\x06unlock\x1a\xae\x01\n" +
 	"\x04Fill\x124\n" +
 	"\astorage\x18\x01 \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +

@@ -48,7 +48,9 @@ type Service struct {
 	// Of snapshots.
 	Schedules []*ServiceSchedule `protobuf:"bytes,11,rep,name=schedules,proto3" json:"schedules,omitempty"`
 	// The other site that can run it. A service has at most one.
-	Sites         []*ServiceSite `protobuf:"bytes,40,rep,name=sites,proto3" json:"sites,omitempty"`
+	Sites []*ServiceSite `protobuf:"bytes,40,rep,name=sites,proto3" json:"sites,omitempty"`
+	// Its data are encrypted, and these unlock them: cluster, or the names of key commands. Only a new service takes it.
+	Unlock        []string `protobuf:"bytes,140,rep,name=unlock,proto3" json:"unlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +165,13 @@ func (x *Service) GetSchedules() []*ServiceSchedule {
 func (x *Service) GetSites() []*ServiceSite {
 	if x != nil {
 		return x.Sites
+	}
+	return nil
+}
+
+func (x *Service) GetUnlock() []string {
+	if x != nil {
+		return x.Unlock
 	}
 	return nil
 }
@@ -1035,7 +1044,7 @@ var File_api_holdfast_v1_serviceruns_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_serviceruns_proto_rawDesc = "" +
 	"\n" +
-	"!api/holdfast/v1/serviceruns.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\"\xc9\x03\n" +
+	"!api/holdfast/v1/serviceruns.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\"\xe2\x03\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12D\n" +
@@ -1052,7 +1061,8 @@ const file_api_holdfast_v1_serviceruns_proto_rawDesc = "" +
 	"\x03dir\x18\n" +
 	" \x01(\tR\x03dir\x12:\n" +
 	"\tschedules\x18\v \x03(\v2\x1c.holdfast.v1.ServiceScheduleR\tschedules\x12.\n" +
-	"\x05sites\x18( \x03(\v2\x18.holdfast.v1.ServiceSiteR\x05sites\x1a=\n" +
+	"\x05sites\x18( \x03(\v2\x18.holdfast.v1.ServiceSiteR\x05sites\x12\x17\n" +
+	"\x06unlock\x18\x8c\x01 \x03(\tR\x06unlock\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x97\x01\n" +

@@ -3427,7 +3427,9 @@ type SharedVolume struct {
 	Source  string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
 	TakenMs int64  `protobuf:"varint,8,opt,name=taken_ms,json=takenMs,proto3" json:"taken_ms,omitempty"`
 	// As in VolumeInfo.
-	Role          string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"`
+	Role string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"`
+	// As in VolumeInfo, without locked.
+	Encryption    *VolumeEncryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3523,6 +3525,13 @@ func (x *SharedVolume) GetRole() string {
 		return x.Role
 	}
 	return ""
+}
+
+func (x *SharedVolume) GetEncryption() *VolumeEncryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
 }
 
 // VolumeUser is a node that has a volume of a shared group as a block device.
@@ -3806,7 +3815,9 @@ type VolumeInfo struct {
 	// it is not served, or the first count has not ended.
 	Used *int64 `protobuf:"varint,80,opt,name=used,proto3,oneof" json:"used,omitempty"`
 	// Unset: it has nothing to compare, or only serves another volume.
-	Scrub         *ScrubInfo `protobuf:"bytes,120,opt,name=scrub,proto3" json:"scrub,omitempty"`
+	Scrub *ScrubInfo `protobuf:"bytes,120,opt,name=scrub,proto3" json:"scrub,omitempty"`
+	// Unset: it is not encrypted.
+	Encryption    *VolumeEncryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4026,6 +4037,13 @@ func (x *VolumeInfo) GetUsed() int64 {
 func (x *VolumeInfo) GetScrub() *ScrubInfo {
 	if x != nil {
 		return x.Scrub
+	}
+	return nil
+}
+
+func (x *VolumeInfo) GetEncryption() *VolumeEncryption {
+	if x != nil {
+		return x.Encryption
 	}
 	return nil
 }
@@ -4522,7 +4540,9 @@ type CreateVolumeRequest struct {
 	// Do not wait for disks that zero slowly. The new space may then show what they held before.
 	NoZero bool `protobuf:"varint,10,opt,name=no_zero,json=noZero,proto3" json:"no_zero,omitempty"`
 	// Time between scrubs. Unset: 30 days. 0: no schedule.
-	ScrubEvery    *durationpb.Duration `protobuf:"bytes,120,opt,name=scrub_every,json=scrubEvery,proto3" json:"scrub_every,omitempty"`
+	ScrubEvery *durationpb.Duration `protobuf:"bytes,120,opt,name=scrub_every,json=scrubEvery,proto3" json:"scrub_every,omitempty"`
+	// Unset: it is not encrypted. An older release ignores this, so look for the encryption in a dry run first.
+	Encryption    *NewEncryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4630,6 +4650,13 @@ func (x *CreateVolumeRequest) GetNoZero() bool {
 func (x *CreateVolumeRequest) GetScrubEvery() *durationpb.Duration {
 	if x != nil {
 		return x.ScrubEvery
+	}
+	return nil
+}
+
+func (x *CreateVolumeRequest) GetEncryption() *NewEncryption {
+	if x != nil {
+		return x.Encryption
 	}
 	return nil
 }
@@ -4793,8 +4820,12 @@ func (x *RelayoutInfo) GetReverse() bool {
 }
 
 type CreateVolumeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volume        *VolumeInfo            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume *VolumeInfo            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// If it was asked for. Nothing shows it again.
+	RecoveryKey string `protobuf:"bytes,140,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
+	// The nodes that are not known to unlock it.
+	Notes         []string `protobuf:"bytes,141,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4832,6 +4863,20 @@ func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
 	if x != nil {
 		return x.Volume
+	}
+	return nil
+}
+
+func (x *CreateVolumeResponse) GetRecoveryKey() string {
+	if x != nil {
+		return x.RecoveryKey
+	}
+	return ""
+}
+
+func (x *CreateVolumeResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -6344,9 +6389,11 @@ type SetVolumeUserRequest struct {
 	// It uses the volume no longer.
 	Remove bool `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
 	// As in AttachVolumeRequest.
-	TakeFrom      string `protobuf:"bytes,80,opt,name=take_from,json=takeFrom,proto3" json:"take_from,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TakeFrom string `protobuf:"bytes,80,opt,name=take_from,json=takeFrom,proto3" json:"take_from,omitempty"`
+	// The node decrypts the volumes that it uses. One that does not say so gets no encrypted volume.
+	KnowsEncryption bool `protobuf:"varint,140,opt,name=knows_encryption,json=knowsEncryption,proto3" json:"knows_encryption,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SetVolumeUserRequest) Reset() {
@@ -6405,6 +6452,13 @@ func (x *SetVolumeUserRequest) GetTakeFrom() string {
 		return x.TakeFrom
 	}
 	return ""
+}
+
+func (x *SetVolumeUserRequest) GetKnowsEncryption() bool {
+	if x != nil {
+		return x.KnowsEncryption
+	}
+	return false
 }
 
 type SetVolumeUserResponse struct {
@@ -7594,7 +7648,7 @@ var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/volumes.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"=\n" +
+	"\x1dapi/holdfast/v1/volumes.proto\x12\vholdfast.v1\x1a api/holdfast/v1/volumekeys.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"=\n" +
 	"\x11ResizeDiskRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\"U\n" +
@@ -7847,7 +7901,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\revery_seconds\x18\x03 \x01(\x03R\feverySeconds\x12\x12\n" +
 	"\x04keep\x18\x04 \x01(\rR\x04keep\x12\x0e\n" +
 	"\x02at\x18\x05 \x01(\tR\x02at\x12\x1b\n" +
-	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\"\xb0\x03\n" +
+	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\"\xf0\x03\n" +
 	"\fSharedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12-\n" +
@@ -7857,7 +7911,10 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06copies\x18\x06 \x03(\v2%.holdfast.v1.SharedVolume.CopiesEntryR\x06copies\x12\x16\n" +
 	"\x06source\x18\a \x01(\tR\x06source\x12\x19\n" +
 	"\btaken_ms\x18\b \x01(\x03R\atakenMs\x12\x12\n" +
-	"\x04role\x18\t \x01(\tR\x04role\x1a7\n" +
+	"\x04role\x18\t \x01(\tR\x04role\x12>\n" +
+	"\n" +
+	"encryption\x18\x8c\x01 \x01(\v2\x1d.holdfast.v1.VolumeEncryptionR\n" +
+	"encryption\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
@@ -7881,7 +7938,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xdf\a\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x9f\b\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7916,7 +7973,10 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\bpriority\x18\x16 \x01(\tR\bpriority\x12'\n" +
 	"\x0fvacate_obstacle\x18A \x01(\tR\x0evacateObstacle\x12\x17\n" +
 	"\x04used\x18P \x01(\x03H\x00R\x04used\x88\x01\x01\x12,\n" +
-	"\x05scrub\x18x \x01(\v2\x16.holdfast.v1.ScrubInfoR\x05scrub\x1a7\n" +
+	"\x05scrub\x18x \x01(\v2\x16.holdfast.v1.ScrubInfoR\x05scrub\x12>\n" +
+	"\n" +
+	"encryption\x18\x8c\x01 \x01(\v2\x1d.holdfast.v1.VolumeEncryptionR\n" +
+	"encryption\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -7951,7 +8011,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04used\x18P \x01(\bR\x04used\"E\n" +
 	"\x12ShowVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\xc8\x03\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\x85\x04\n" +
 	"\x13CreateVolumeRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7966,7 +8026,10 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\ano_zero\x18\n" +
 	" \x01(\bR\x06noZero\x12:\n" +
 	"\vscrub_every\x18x \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"scrubEvery\x1a7\n" +
+	"scrubEvery\x12;\n" +
+	"\n" +
+	"encryption\x18\x8c\x01 \x01(\v2\x1a.holdfast.v1.NewEncryptionR\n" +
+	"encryption\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x01\n" +
@@ -7982,9 +8045,11 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x04from\x12(\n" +
 	"\x02to\x18\x02 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x02to\x12\x14\n" +
 	"\x05moved\x18\x03 \x01(\x03R\x05moved\x12\x18\n" +
-	"\areverse\x18\x04 \x01(\bR\areverse\"G\n" +
+	"\areverse\x18\x04 \x01(\bR\areverse\"\x87\x01\n" +
 	"\x14CreateVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"Y\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\x12'\n" +
+	"\frecovery_key\x18\x8c\x01 \x01(\tB\x03\x80\x01\x01R\vrecoveryKey\x12\x15\n" +
+	"\x05notes\x18\x8d\x01 \x03(\tR\x05notes\"Y\n" +
 	"\x13DeleteVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x14\n" +
@@ -8094,12 +8159,13 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x12\n" +
 	"\x04here\x18\x03 \x01(\bR\x04here\"\x16\n" +
-	"\x14DetachVolumeResponse\"\x90\x01\n" +
+	"\x14DetachVolumeResponse\"\xbc\x01\n" +
 	"\x14SetVolumeUserRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12+\n" +
 	"\x04user\x18\x02 \x01(\v2\x17.holdfast.v1.VolumeUserR\x04user\x12\x16\n" +
 	"\x06remove\x18\x03 \x01(\bR\x06remove\x12\x1b\n" +
-	"\ttake_from\x18P \x01(\tR\btakeFrom\"\x17\n" +
+	"\ttake_from\x18P \x01(\tR\btakeFrom\x12*\n" +
+	"\x10knows_encryption\x18\x8c\x01 \x01(\bR\x0fknowsEncryption\"\x17\n" +
 	"\x15SetVolumeUserResponse\",\n" +
 	"\x12ScrubVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"\x15\n" +
@@ -8387,8 +8453,10 @@ var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	nil,                                // 126: holdfast.v1.VolumeInfo.TagsEntry
 	nil,                                // 127: holdfast.v1.CreateVolumeRequest.TagsEntry
 	nil,                                // 128: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*timestamppb.Timestamp)(nil),      // 129: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 130: google.protobuf.Duration
+	(*VolumeEncryption)(nil),           // 129: holdfast.v1.VolumeEncryption
+	(*timestamppb.Timestamp)(nil),      // 130: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 131: google.protobuf.Duration
+	(*NewEncryption)(nil),              // 132: holdfast.v1.NewEncryption
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	10,  // 0: holdfast.v1.ResizeDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
@@ -8422,154 +8490,157 @@ var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	54,  // 28: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
 	124, // 29: holdfast.v1.SharedVolume.tags:type_name -> holdfast.v1.SharedVolume.TagsEntry
 	125, // 30: holdfast.v1.SharedVolume.copies:type_name -> holdfast.v1.SharedVolume.CopiesEntry
-	57,  // 31: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	129, // 32: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
-	1,   // 33: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
-	61,  // 34: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	126, // 35: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
-	62,  // 36: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
-	54,  // 37: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
-	60,  // 38: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	69,  // 39: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
-	59,  // 40: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
-	129, // 41: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
-	130, // 42: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
-	129, // 43: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
-	130, // 44: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	58,  // 45: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	58,  // 46: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	68,  // 47: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	127, // 48: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	130, // 49: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
-	68,  // 50: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
-	68,  // 51: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
-	58,  // 52: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	73,  // 53: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
-	129, // 54: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
-	129, // 55: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
-	73,  // 56: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
-	58,  // 57: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 58: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 59: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	128, // 60: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	130, // 61: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	130, // 62: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
-	58,  // 63: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 64: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 65: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 66: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	54,  // 67: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	68,  // 68: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	62,  // 69: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	108, // 70: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	108, // 71: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	58,  // 72: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	129, // 73: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	130, // 74: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	115, // 75: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	8,   // 76: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	11,  // 77: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	13,  // 78: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	15,  // 79: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	6,   // 80: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	2,   // 81: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
-	4,   // 82: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
-	18,  // 83: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	20,  // 84: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	27,  // 85: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	29,  // 86: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	31,  // 87: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	33,  // 88: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	35,  // 89: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	37,  // 90: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	39,  // 91: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	41,  // 92: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	43,  // 93: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	45,  // 94: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	47,  // 95: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	49,  // 96: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	55,  // 97: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	63,  // 98: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	65,  // 99: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	67,  // 100: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	71,  // 101: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	74,  // 102: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
-	76,  // 103: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
-	78,  // 104: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
-	80,  // 105: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	82,  // 106: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	84,  // 107: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	86,  // 108: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	88,  // 109: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	90,  // 110: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	92,  // 111: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	94,  // 112: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	98,  // 113: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	96,  // 114: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	100, // 115: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	102, // 116: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	104, // 117: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	106, // 118: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	109, // 119: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	111, // 120: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	113, // 121: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	116, // 122: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	118, // 123: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	119, // 124: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	9,   // 125: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	12,  // 126: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	14,  // 127: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	16,  // 128: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	7,   // 129: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	3,   // 130: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
-	5,   // 131: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
-	19,  // 132: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	21,  // 133: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	28,  // 134: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	30,  // 135: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	32,  // 136: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	34,  // 137: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	36,  // 138: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	38,  // 139: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	40,  // 140: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	42,  // 141: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	44,  // 142: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	46,  // 143: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	48,  // 144: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	50,  // 145: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	56,  // 146: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	64,  // 147: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	66,  // 148: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	70,  // 149: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	72,  // 150: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	75,  // 151: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
-	77,  // 152: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
-	79,  // 153: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
-	81,  // 154: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	83,  // 155: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	85,  // 156: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	87,  // 157: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	89,  // 158: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	91,  // 159: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	93,  // 160: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	95,  // 161: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	99,  // 162: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	97,  // 163: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	101, // 164: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	103, // 165: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	105, // 166: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	107, // 167: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	110, // 168: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	112, // 169: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	114, // 170: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	117, // 171: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	117, // 172: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	120, // 173: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	125, // [125:174] is the sub-list for method output_type
-	76,  // [76:125] is the sub-list for method input_type
-	76,  // [76:76] is the sub-list for extension type_name
-	76,  // [76:76] is the sub-list for extension extendee
-	0,   // [0:76] is the sub-list for field type_name
+	129, // 31: holdfast.v1.SharedVolume.encryption:type_name -> holdfast.v1.VolumeEncryption
+	57,  // 32: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
+	130, // 33: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	1,   // 34: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
+	61,  // 35: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
+	126, // 36: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	62,  // 37: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
+	54,  // 38: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
+	60,  // 39: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
+	69,  // 40: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
+	59,  // 41: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
+	129, // 42: holdfast.v1.VolumeInfo.encryption:type_name -> holdfast.v1.VolumeEncryption
+	130, // 43: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
+	131, // 44: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
+	130, // 45: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
+	131, // 46: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	58,  // 47: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	58,  // 48: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	68,  // 49: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	127, // 50: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	131, // 51: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	132, // 52: holdfast.v1.CreateVolumeRequest.encryption:type_name -> holdfast.v1.NewEncryption
+	68,  // 53: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
+	68,  // 54: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
+	58,  // 55: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	73,  // 56: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
+	130, // 57: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
+	130, // 58: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
+	73,  // 59: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
+	58,  // 60: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 61: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 62: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	128, // 63: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	131, // 64: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	131, // 65: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	58,  // 66: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 67: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 68: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 69: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	54,  // 70: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	68,  // 71: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	62,  // 72: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	108, // 73: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	108, // 74: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	58,  // 75: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	130, // 76: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	131, // 77: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	115, // 78: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	8,   // 79: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	11,  // 80: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	13,  // 81: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	15,  // 82: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	6,   // 83: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	2,   // 84: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
+	4,   // 85: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
+	18,  // 86: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	20,  // 87: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	27,  // 88: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	29,  // 89: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	31,  // 90: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	33,  // 91: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	35,  // 92: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	37,  // 93: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	39,  // 94: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	41,  // 95: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	43,  // 96: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	45,  // 97: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	47,  // 98: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	49,  // 99: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	55,  // 100: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	63,  // 101: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	65,  // 102: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	67,  // 103: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	71,  // 104: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	74,  // 105: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
+	76,  // 106: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
+	78,  // 107: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
+	80,  // 108: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	82,  // 109: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	84,  // 110: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	86,  // 111: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	88,  // 112: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	90,  // 113: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	92,  // 114: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	94,  // 115: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	98,  // 116: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	96,  // 117: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	100, // 118: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	102, // 119: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	104, // 120: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	106, // 121: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	109, // 122: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	111, // 123: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	113, // 124: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	116, // 125: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	118, // 126: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	119, // 127: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	9,   // 128: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	12,  // 129: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	14,  // 130: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	16,  // 131: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	7,   // 132: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	3,   // 133: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
+	5,   // 134: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
+	19,  // 135: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	21,  // 136: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	28,  // 137: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	30,  // 138: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	32,  // 139: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	34,  // 140: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	36,  // 141: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	38,  // 142: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	40,  // 143: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	42,  // 144: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	44,  // 145: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	46,  // 146: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	48,  // 147: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	50,  // 148: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	56,  // 149: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	64,  // 150: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	66,  // 151: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	70,  // 152: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	72,  // 153: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	75,  // 154: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
+	77,  // 155: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
+	79,  // 156: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
+	81,  // 157: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	83,  // 158: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	85,  // 159: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	87,  // 160: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	89,  // 161: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	91,  // 162: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	93,  // 163: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	95,  // 164: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	99,  // 165: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	97,  // 166: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	101, // 167: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	103, // 168: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	105, // 169: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	107, // 170: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	110, // 171: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	112, // 172: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	114, // 173: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	117, // 174: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	117, // 175: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	120, // 176: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	128, // [128:177] is the sub-list for method output_type
+	79,  // [79:128] is the sub-list for method input_type
+	79,  // [79:79] is the sub-list for extension type_name
+	79,  // [79:79] is the sub-list for extension extendee
+	0,   // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -8577,6 +8648,7 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	if File_api_holdfast_v1_volumes_proto != nil {
 		return
 	}
+	file_api_holdfast_v1_volumekeys_proto_init()
 	file_api_holdfast_v1_volumes_proto_msgTypes[41].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[43].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[56].OneofWrappers = []any{}

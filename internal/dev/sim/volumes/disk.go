@@ -147,7 +147,7 @@ func (w *world) format(o Options) {
 		Name: "v", Id: volumeID[:], Length: w.length, Region: regionSize, BlockSize: blockSize,
 		Checksums: o.Checksums,
 	}
-	level := diskgroup.MaxLevel - w.m.Luck("level").Uint32N(2) // with and without hole maps
+	level := layout.HoleMapLevel - w.m.Luck("level").Uint32N(2) // with and without hole maps
 	g := &recordpb.Group{Name: groupName, Level: level, Volumes: []*recordpb.Volume{v}}
 	var found []*diskgroup.Found
 	for i, h := range w.disks() {

@@ -180,6 +180,9 @@ func (v volumes) unserved(ctx context.Context, name string) error {
 // its block device.
 func unserved(all []*v1.VolumeInfo) (why error) {
 	if i := slices.IndexFunc(all, (*v1.VolumeInfo).GetDevicePending); i >= 0 {
+		if why := all[i].GetEncryption().GetLocked(); why != "" {
+			return fmt.Errorf("volume %s is locked: %s", all[i].Name, why)
+		}
 		return fmt.Errorf("volume %s has no block device yet; the log of vold says why", all[i].Name)
 	}
 	for _, x := range all {

@@ -25,6 +25,7 @@ type volumes struct {
 	replicas  apiclient.ReplicaService
 	disks     apiclient.DiskService
 	snapshots apiclient.SnapshotService
+	keys      apiclient.VolumeKeyService
 	// atMaster asks as a person does: vold answers an agent itself, and passes other questions to the group's master.
 	atMaster apiclient.VolumeService
 	// replicasAtMaster does the same.
@@ -42,7 +43,7 @@ func VolumeManager(h *host.Host) volumes {
 	return volumes{
 		apiclient.NewDiskGroupService(c, url, o), apiclient.NewVolumeService(c, url, o),
 		apiclient.NewReplicaService(c, url, o), apiclient.NewDiskService(c, url, o),
-		apiclient.NewSnapshotService(c, url, o),
+		apiclient.NewSnapshotService(c, url, o), apiclient.NewVolumeKeyService(c, url, o),
 		apiclient.NewVolumeService(c, url), apiclient.NewReplicaService(c, url),
 	}
 }

@@ -72,6 +72,7 @@ func (k *creation) planContent(ctx context.Context, p *operation.Plan) error {
 		return nil
 	}
 	v := volumeops.NewFresh(k.Env, k.Volume)
+	v.Unlock = k.Unlock
 	group, err := v.Group(ctx)
 	if err != nil {
 		return err
@@ -96,6 +97,7 @@ func (k *creation) forecast(ctx context.Context, p *operation.Plan) error {
 	group, name, _ := strings.Cut(k.Volume, "/")
 	m, err := operation.Ask[v1.CreateVolumeResponse](ctx, k.Volumes, &v1.CreateVolumeRequest{
 		Group: group, Name: name, Size: k.Size, Rules: &v1.VolumeRules{Mirrors: k.Mirrors}, DryRun: true,
+		Encryption: volumeops.EncryptedBy(k.Unlock),
 	})
 	p.Note("%s would be a %s volume of %s with %s, mounted at %s on %s", k.Volume, m.GetVolume().GetLayout(),
 		human.Size(m.GetVolume().GetSize()), human.Either(k.Type == gfs2.Type, "GFS2", "XFS"), k.MountPoint,

@@ -31,6 +31,8 @@ func (k *creation) checkFlags() error {
 		return failure.Usage("--mount needs the full path of a directory, such as /srv/home")
 	case k.Adopt && (k.Size != 0 || k.Mirrors != 0):
 		return failure.Usage("--adopt takes the volume as it is: leave --size and --mirrors out")
+	case len(k.Unlock) > 0 && (k.Adopt || fsconfig.IsDisk(k.Volume)):
+		return failure.Usage("--encrypt is only for a new volume: leave it out")
 	case k.Adopt || fsconfig.IsDisk(k.Volume) || k.Size >= minSize:
 	case k.Type == gfs2.Type:
 		return failure.Usage("--size must be at least %s", human.Size(minSize))

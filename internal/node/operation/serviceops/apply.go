@@ -66,6 +66,9 @@ func (r *run) requestFor(ctx context.Context, apply *v1.ApplyServiceRequest) (*v
 		return nil, failure.Conflict("site %s protects %s, and a document does not end that", r.otherSite(), r.name).
 			Then("run holdfast service unprotect " + r.name + ", or leave the key sites out")
 	}
+	if err := r.checkUnlock(ctx, doc); err != nil {
+		return nil, err
+	}
 	for _, note := range r.remarks(ctx) {
 		r.plan.Note("%s", note)
 	}
@@ -138,7 +141,7 @@ func (r *run) planCreation(ctx context.Context, doc *v1.Service) (_ *operation.P
 	}
 	q := &v1.CreateServiceRequest{Name: r.name, Recipe: doc.GetRecipe(), Parameters: doc.GetParameters(),
 		Address: doc.GetAddress(), Nodes: doc.GetNodes(), Size: doc.GetSize(), Disks: doc.GetDisks(), Dir: doc.GetDir(),
-		Copies: doc.GetCopies()}
+		Copies: doc.GetCopies(), Unlock: doc.GetUnlock()}
 	if !r.Done("create") {
 		if _, err := r.checkCreation(ctx, q); err != nil {
 			return nil, err

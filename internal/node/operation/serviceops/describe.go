@@ -71,6 +71,7 @@ func (s *service) describeMirror(ctx context.Context, shown *v1.ShowServiceRespo
 	}
 	doc := shown.Document
 	doc.Size, doc.Copies, doc.Schedules = human.ExactSize(m.data.GetSize()), uint32(len(m.holders())), m.schedules()
+	doc.Unlock = m.data.GetEncryption().GetUnlock()
 	var judged []*v1.SnapshotInfo
 	if m.GetMaster() != "" {
 		judged, err = s.listSnapshots(ctx)

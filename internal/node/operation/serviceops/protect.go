@@ -175,11 +175,22 @@ func (p *protection) createReplica(ctx context.Context, ours mirror, theirs *v1.
 	if err := p.mayOverwrite(theirs, ours); err != nil {
 		return err
 	}
-	if err := p.growKeptCopy(ctx, ours); err != nil {
+	stays, err := p.makeWayForKey(ctx, ours, theirs)
+	if stays {
+		err = p.growKeptCopy(ctx, ours)
+	}
+	if err != nil {
 		return ofSite(p.site.Name, err)
 	}
-	secondary := &v1.NewSecondary{Site: p.site.Name, Existing: true,
+	secondary := &v1.NewSecondary{Site: p.site.Name, Existing: stays,
 		Settings: &v1.ReplicaSettings{Synchronous: proto.String("override")}}
+	if !stays {
+		group, err := p.there.volume().Group(ctx)
+		if err != nil {
+			return ofSite(p.site.Name, err)
+		}
+		secondary.Rules = &v1.VolumeRules{Mirrors: uint32(len(group.GetFree())), Apart: []string{"host"}}
+	}
 	if replica != nil {
 		q := &v1.AddSecondaryRequest{Group: p.name, Replica: recipe.VolumeName, Secondary: secondary}
 		return operation.Tell(ctx, p.vold, q)

@@ -20,11 +20,13 @@ type Fresh struct {
 	Volume
 	e    *operation.Env
 	mark string
+	// Unlock has the ways to unlock it. Without any, it is not encrypted.
+	Unlock []string
 }
 
 // NewFresh is called by a plan.
 func NewFresh(e *operation.Env, name string) Fresh {
-	return Fresh{Volume{e.Volumes, name}, e, e.Remember("mark", fmt.Sprint(e.Now().UnixNano()))}
+	return Fresh{Volume: Volume{e.Volumes, name}, e: e, mark: e.Remember("mark", fmt.Sprint(e.Now().UnixNano()))}
 }
 
 // Make the volume, and call fill. It can be repeated until Finish, and leaves nothing if it fails for good.
@@ -58,7 +60,7 @@ func (v Fresh) create(ctx context.Context, size int64, mirrors uint32) error {
 	group, name, _ := strings.Cut(v.Name, "/")
 	return operation.Tell(ctx, v.Vold, &v1.CreateVolumeRequest{
 		Group: group, Name: name, Size: size, Rules: &v1.VolumeRules{Mirrors: mirrors},
-		Tags: map[string]string{FormattingTag: v.mark},
+		Tags: map[string]string{FormattingTag: v.mark}, Encryption: EncryptedBy(v.Unlock),
 	})
 }
 

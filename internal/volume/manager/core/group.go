@@ -1,11 +1,12 @@
 // Package core declares what the core of the volume manager offers to packages snapshotting, replication and freezing.
-// Package manager implements it, and has the invariants V1 to V22. Methods with a context may make the fiber wait.
+// Package manager implements it, and has the invariants V1 to V25. Methods with a context may make the fiber wait.
 package core
 
 import (
 	"context"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/keywrap"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/zeroing"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -23,6 +24,7 @@ type Group struct {
 	Disks  Disks
 	Tables Tables
 	Users  Users
+	Keys   Keys
 }
 
 // Records are what the group has decided. Each edit runs under the group's lock for changes (V2), so it must not begin
@@ -109,6 +111,14 @@ type Users interface {
 	IsClusterFS(v *recordpb.Volume) bool
 	// CheckNoClusterFS refuses to take their names from volumes that have a cluster file system.
 	CheckNoClusterFS(ctx context.Context, volumes ...*recordpb.Volume) error
+}
+
+// Keys are those of encrypted volumes. Both methods may run key commands, so no edit may call them.
+type Keys interface {
+	// OpenKey returns the key of a volume.
+	OpenKey(ctx context.Context, v *recordpb.Volume) (*keywrap.Key, error)
+	// WrapKey for some ways, which the group's nodes have tried then. Without a key it is a dry run.
+	WrapKey(ctx context.Context, key *keywrap.Key, ways []string) ([]*recordpb.Wrapping, error)
 }
 
 // Observed is what [Groups] waits for before it shows a group.

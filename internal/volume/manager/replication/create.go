@@ -132,6 +132,14 @@ func (c *enrollment) enlist(ctx context.Context, step enlistStep) error {
 	if layout.CheckReplica(c.config) != nil { // the rehearsal has said why
 		return refuseAll(c.mismatches)
 	}
+	var keys []*sitepb.VolumeKey
+	if step != onlyZero {
+		var err error
+		if keys, err = c.g.keysToSend(ctx, c.config.Volumes, step == onlyAsk); err != nil {
+			c.addMismatch(err)
+			return refuseAll(c.mismatches)
+		}
+	}
 	answers := map[string]*sitepb.EnlistResponse{}
 	faults := map[string]error{}
 	fiber.Each(c.g.m.Scheduler, c.requests, calls.AtOnce, func(w *v1.NewSecondary) {
@@ -140,11 +148,14 @@ func (c *enrollment) enlist(ctx context.Context, step enlistStep) error {
 			faults[w.Site] = refused("site %s was unpaired meanwhile", w.Site)
 			return
 		}
-		answers[w.Site], faults[w.Site] = askSite[*sitepb.EnlistResponse](ctx, c.g.m, group.Site, to,
-			&sitepb.EnlistRequest{
-				Config: c.config, Existing: w.Existing, Rules: w.Rules, Mirrors: c.mirrors, LogRules: w.LogRules,
-				DryRun: step != makeVolumes, ZeroAhead: step == onlyZero,
-			})
+		q := &sitepb.EnlistRequest{
+			Config: c.config, Existing: w.Existing, Rules: w.Rules, Mirrors: c.mirrors, LogRules: w.LogRules,
+			DryRun: step != makeVolumes, ZeroAhead: step == onlyZero,
+		}
+		if !w.Bunker {
+			q.Keys = keys
+		}
+		answers[w.Site], faults[w.Site] = askSite[*sitepb.EnlistResponse](ctx, c.g.m, group.Site, to, q)
 	})
 	zeroing := 0
 	for _, w := range c.requests {
@@ -154,6 +165,9 @@ func (c *enrollment) enlist(ctx context.Context, step enlistStep) error {
 		}
 		if faults[w.Site] == nil && w.Bunker && !answers[w.Site].GetKnowsBunkers() {
 			c.addMismatch(fmt.Errorf("site %s runs a release without bunkers: upgrade it first", w.Site))
+		}
+		if faults[w.Site] == nil && layout.ReplicatesEncrypted(c.config) && !answers[w.Site].GetKnowsEncryption() {
+			c.mismatches = append(c.mismatches, withoutEncryption(w.Site))
 		}
 		c.mismatches = append(c.mismatches, atSite(w.Site, answers[w.Site].GetMismatches())...)
 		if answers[w.Site].GetZeroing() {
@@ -219,6 +233,7 @@ func checkReplicable(c *recordpb.Group, v *recordpb.Volume) error {
 func (g *Group) describeAll(c *replicapb.Config, volumes []*recordpb.Volume) (list []*replicapb.Volume) {
 	for _, v := range volumes {
 		x := &replicapb.Volume{Name: v.Name, Length: v.Length, BlockSize: layout.BlockSize(g.Config(), v)}
+		x.KeyCheck = v.Encryption.GetKeyCheck()
 		taken := func(other *replicapb.Volume) bool { return other.Number == x.Number }
 		for x.Number == 0 || slices.ContainsFunc(c.Volumes, taken) || slices.ContainsFunc(list, taken) {
 			x.Number = binary.BigEndian.Uint32(trust.Digest(g.m.FreshID()))

@@ -149,6 +149,9 @@ func (o *provisioning) provide(log *recordpb.Volume, want *replicapb.Config, off
 		case checkReplicable(o.next, v) != nil:
 			o.addMismatch("", checkReplicable(o.next, v))
 			continue
+		case checkSameKey(o.next, v, x) != nil:
+			o.addMismatch("", checkSameKey(o.next, v, x))
+			continue
 		default:
 			o.actions = append(o.actions, fmt.Sprintf("overwrite volume %s/%s where it differs", o.next.Name, v.Name))
 			o.grow(v, x.Length)
@@ -157,6 +160,7 @@ func (o *provisioning) provide(log *recordpb.Volume, want *replicapb.Config, off
 			o.addMismatch("", fmt.Errorf("volume %s has blocks of %d bytes there, and of %d at the Primary: use disks "+
 				"with the Primary's block size", v.Name, has, x.BlockSize))
 		}
+		o.giveKey(log, v, x)
 		v.Binding = &replicapb.Binding{Log: log.Id, Number: x.Number}
 	}
 }
@@ -255,7 +259,12 @@ func (v siteCall) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.
 		!bytes.Equal(layout.MemberNamed(q.Config, site.Name).GetKey(), trust.PublicKey(site)) {
 		return nil, invalid("the configuration does not name both sites as they are paired")
 	}
-	m := &sitepb.EnlistResponse{PlacesLog: true, KnowsBunkers: true}
+	m := &sitepb.EnlistResponse{PlacesLog: true, KnowsBunkers: true, KnowsEncryption: true}
+	keys, err := g.wrapSent(ctx, q.Config, q.Keys)
+	if err != nil {
+		m.Mismatches = []string{err.Error()}
+		return m, nil
+	}
 	if q.Existing {
 		m.Mismatches = g.overwriteMismatches(ctx, q.Config.Volumes, true)
 	}
@@ -270,7 +279,7 @@ func (v siteCall) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.
 	}
 	var o *provisioning
 	enlist := func(next *recordpb.Group) error {
-		o = g.provisionMember(next, sponsor.Name, q)
+		o = g.provisionMember(next, sponsor.Name, q, keys)
 		return refuseAll(slices.Concat(m.Mismatches, o.mismatches))
 	}
 	_, err = g.Draft(func(next *recordpb.Group) error { return errors.Join(forget(next), enlist(next)) })
@@ -304,7 +313,9 @@ func (v siteCall) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.
 	})
 }
 
-func (g *Group) provisionMember(next *recordpb.Group, sponsor string, q *sitepb.EnlistRequest) *provisioning {
+func (g *Group) provisionMember(
+	next *recordpb.Group, sponsor string, q *sitepb.EnlistRequest, keys []*recordpb.Encryption,
+) *provisioning {
 	var rules, logRules *recordpb.Rules
 	if proto.Size(q.LogRules) > 0 {
 		logRules = records.RulesOf(q.LogRules)
@@ -330,6 +341,7 @@ func (g *Group) provisionMember(next *recordpb.Group, sponsor string, q *sitepb.
 		log.Replica = &recordpb.Replica{
 			Config: forRecords(want), Sponsor: sponsor, JoinedTerm: want.Term, JoinedVersion: want.Version,
 		}
+		keepKeys(log, keys)
 		o.provide(log, want, func(*recordpb.Volume) bool { return q.Existing })
 		for _, pair := range o.fresh {
 			if pair[0] == nil {
@@ -395,7 +407,12 @@ func (v siteCall) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRes
 	if live.Role != roleSecondary || live.Primary != "" && live.Primary != caller {
 		return nil, refused("its Primary is site %s, not the caller", live.Primary)
 	}
-	m := &sitepb.FitResponse{}
+	m := &sitepb.FitResponse{KnowsEncryption: true}
+	keys, err := r.g.wrapSent(ctx, q.Config, q.Keys)
+	if err != nil {
+		m.Mismatches = []string{err.Error()}
+		return m, nil
+	}
 	if q.Existing && !r.isBunker() {
 		added := slices.DeleteFunc(slices.Clone(q.Config.Volumes), func(x *replicapb.Volume) bool {
 			return !slices.Contains(q.Added, x.Name)
@@ -403,6 +420,7 @@ func (v siteCall) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRes
 		m.Mismatches = r.g.overwriteMismatches(ctx, added, false)
 	}
 	offer := r.editing(func(next *recordpb.Group, log *recordpb.Volume) error {
+		keepKeys(log, keys)
 		offers := &log.Replica.Offered
 		for _, name := range q.Added {
 			if v := layout.Find(next, name); v != nil {

@@ -138,14 +138,29 @@ func (r Replica) proposeChange(
 		return err
 	}
 	q.Config = layout.ByID(rehearsed.Next, r.id).Replica.Config
+	added := slices.DeleteFunc(slices.Clone(q.Config.Volumes), func(x *replicapb.Volume) bool {
+		return layout.Configured(r.Config(), x.Number) != nil
+	})
+	keys, err := r.g.keysToSend(ctx, added, false)
+	if err != nil {
+		return err
+	}
 	var mismatches []string
 	zeroing := 0
 	fiber.Each(r.g.m.Scheduler, r.others(), calls.AtOnce, func(m *replicapb.Member) {
 		if len(q.Added) == 0 && !LinkTo(live, m.Name).GetConnected() {
 			return // a full file system can't wait for it
 		}
+		q := proto.CloneOf(q)
+		if !isBunker(m) {
+			q.Keys = keys
+		}
 		answer, err := askMember[*sitepb.FitResponse](ctx, r, m, q)
 		switch silent := errors.Is(err, errUnreachable); {
+		case len(keys) > 0 && err != nil:
+			mismatches = append(mismatches, err.Error()+"; all sites must answer before an encrypted volume is added")
+		case len(keys) > 0 && !answer.KnowsEncryption:
+			mismatches = append(mismatches, withoutEncryption(m.Name))
 		case silent && !skipSilent:
 			mismatches = append(mismatches, err.Error()+"; with --force it creates the volumes when it is back")
 		case err != nil && !skipSilent:

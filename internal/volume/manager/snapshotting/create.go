@@ -211,6 +211,7 @@ func (t *Batch) take(next *recordpb.Group, source *recordpb.Volume) (err error) 
 		return err
 	}
 	v.BlockSize = layout.BlockSize(next, source)
+	v.Encryption = proto.CloneOf(source.Encryption)
 	v.Snapshot = s
 	v.ReadOnly = t.ReadOnly
 	v.Comment = t.Comment

@@ -1,0 +1,36 @@
+package storage
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// drillKeys has the node unlock the encrypted volumes of a disk group, as it would after a boot.
+func (v volumes) drillKeys(ctx context.Context, g *v1.DiskGroupInfo, d *host.Findings) {
+	if g.GetLevel() < terms.EncryptionLevel {
+		return
+	}
+	m, err := v.keys.List(ctx, &v1.ListVolumeKeysRequest{Group: g.GetName(), Here: true})
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		d.Fails("vold is of a release that can't import disk group %s: run holdfast upgrade", g.GetName())
+		return
+	}
+	if err != nil {
+		d.Fails("the keys of disk group %s can't be tried: %v", g.GetName(), PlainError(err))
+		return
+	}
+	for _, volume := range m.GetVolumes() {
+		for _, proof := range volume.GetNodes() {
+			if proof.GetObstacle() == "" {
+				d.OK("volume %s can be unlocked", volume.GetVolume())
+			} else {
+				d.Fails("volume %s can't be unlocked: %s", volume.GetVolume(), proof.GetObstacle())
+			}
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/unlocking"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// A volume gets a new key, or its first one, by a copy. A client moves the data between the two commands of this file.
+// Until the second has succeeded the volume is as it was, so any interruption is harmless.
+
+// encryptedCopyOf a volume, or nil.
+func encryptedCopyOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
+	for _, other := range c.Volumes {
+		if other.Encryption != nil && other.Snapshot == nil && other.Tags[terms.TagEncrypts] == hex.EncodeToString(v.Id) {
+			return other
+		}
+	}
+	return nil
+}
+
+func checkCopyable(c *recordpb.Group, v *recordpb.Volume) error {
+	switch log := layout.LogOf(c, v); {
+	case records.RoleOf(v) != "":
+		return refused("volume %s is a %s: only an ordinary volume gets a new key", v.Name, records.RoleOf(v))
+	case log != nil:
+		return refused("volume %s belongs to replica %s, whose other sites would keep the old data: take it out of "+
+			"the replica first, and add it again afterwards", v.Name, log.Replica.Config.Name)
+	case v.Tags[terms.TagEncrypts] != "":
+		return refused("volume %s is an unfinished copy: name its original", v.Name)
+	case v.Torn || v.Incomplete:
+		return refused("volume %s may lack data, and its copy would not show that: see holdfast volume show %s/%[1]s",
+			v.Name, c.Name)
+	}
+	return nil
+}
+
+func (s keyService) BeginCopy(
+	ctx context.Context, q *v1.BeginEncryptedCopyRequest,
+) (*v1.BeginEncryptedCopyResponse, error) {
+	g, v, err := s.find(q.Volume)
+	if err == nil {
+		err = checkCopyable(g.Config(), v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	group := g.Config().Name
+	if begun := encryptedCopyOf(g.Config(), v); begun != nil {
+		if len(q.Unlock) > 0 && !slices.Equal(q.Unlock, unlocking.Ways(begun.Encryption)) {
+			return nil, refused("the copy %s/%s has other ways to unlock it: leave --unlock out, or delete the copy",
+				group, begun.Name)
+		}
+		return &v1.BeginEncryptedCopyResponse{Copy: group + "/" + begun.Name}, nil
+	}
+	wish := &v1.NewEncryption{Unlock: q.Unlock, SectorSize: layout.BlockSize(g.Config(), v)}
+	if len(wish.Unlock) == 0 {
+		wish.Unlock = unlocking.Ways(v.Encryption)
+	}
+	encrypted, err := g.newEncrypting(ctx, wish, false)
+	if err != nil {
+		return nil, err
+	}
+	var name string
+	err = g.Edit(ctx, records.ByCaller(ctx, "volume encrypt "+v.Name), false, func(next *recordpb.Group) error {
+		v := layout.ByID(next, v.Id)
+		if v == nil || encryptedCopyOf(next, v) != nil {
+			return stale("volume %s has changed meanwhile: try again", q.Volume)
+		}
+		name = layout.FreeName(next, v.Name, "encrypting")
+		spec := layout.Like(next, v, name, v.Length)
+		spec.Rules = proto.CloneOf(cmp.Or(v.Rules, spec.Rules))
+		spec.Tags = map[string]string{terms.TagEncrypts: hex.EncodeToString(v.Id)}
+		fresh, err := layout.Create(g.Allocatable(next, nil), spec, s.newID)
+		if err != nil {
+			return refused("the copy of %s needs as much room as the volume: %v", v.Name, err)
+		}
+		if fresh.Length != v.Length {
+			return refused("the copy of %s would have %s: resize the volume to that first", v.Name,
+				layout.Bytes(fresh.Length))
+		}
+		if err := encrypted.apply(next, fresh); err != nil {
+			return err
+		}
+		next.Volumes = append(next.Volumes, fresh)
+		return g.Blank(ctx, next, nil, fresh)
+	})
+	return &v1.BeginEncryptedCopyResponse{Copy: group + "/" + name, Notes: encrypted.notes}, err
+}
+
+func (s keyService) FinishCopy(
+	ctx context.Context, q *v1.FinishEncryptedCopyRequest,
+) (*v1.FinishEncryptedCopyResponse, error) {
+	g, found, err := s.find(q.Volume)
+	if err != nil {
+		return nil, err
+	}
+	defer g.snapshots.Hold()()
+	var former string
+	why := records.ByCaller(ctx, "volume encrypt "+found.Name)
+	err = g.Edit(ctx, why, false, func(next *recordpb.Group) error {
+		v := layout.ByID(next, found.Id)
+		if v == nil || encryptedCopyOf(next, v) == nil {
+			return notFound("volume %s has no encrypted copy", q.Volume)
+		}
+		fresh, snapshot := encryptedCopyOf(next, v), layout.Find(next, q.Snapshot)
+		if err := checkReplaceable(next, v, fresh, snapshot); err != nil {
+			return err
+		}
+		// Nobody can write from here on, since ways to a volume are made only under the lock for changes.
+		if err := cmp.Or(g.Evict(ctx, v.Id, false), g.Evict(ctx, fresh.Id, false)); err != nil {
+			return err
+		}
+		if err := g.checkUnchanged(ctx, v, snapshot); err != nil {
+			return err
+		}
+		replaceByCopy(next, v, fresh)
+		former = next.Name + "/" + v.Name
+		return nil
+	})
+	if err != nil {
+		g.alignWakeups++ // what was evicted is presented again
+	}
+	return &v1.FinishEncryptedCopyResponse{Former: former}, err
+}
+
+func checkReplaceable(c *recordpb.Group, v, fresh, snapshot *recordpb.Volume) error {
+	if err := checkCopyable(c, v); err != nil {
+		return err
+	}
+	if !bytes.Equal(snapshot.GetSnapshot().GetSource(), v.Id) || snapshot.Length != v.Length ||
+		fresh.Length != v.Length || v.Tracking.GetFill() != nil || fresh.Binding != nil {
+		return stale("volume %s or its copy has changed meanwhile: try again", v.Name)
+	}
+	for _, x := range []*recordpb.Volume{v, fresh} {
+		others := slices.DeleteFunc(layout.SnapshotsOf(c, x), func(s *recordpb.Volume) bool { return s == snapshot })
+		if len(others) > 0 {
+			return refused("these snapshots can't go with the new key: %s; delete or dissociate them, and repeat this",
+				records.ShortList(records.VolumeNames(others)))
+		}
+		if x.Attached || len(x.Users) > 0 {
+			return refused("volume %s is attached: detach it, and repeat this", x.Name)
+		}
+	}
+	return nil
+}
+
+// checkUnchanged refuses a volume that was written to since a snapshot.
+func (g *group) checkUnchanged(ctx context.Context, v, snapshot *recordpb.Volume) error {
+	q := &iodpb.ChangesRequest{Volume: v.Id, Since: snapshot.Snapshot.Moment}
+	for {
+		m, err := calls.Ask[*iodpb.ChangesResponse](ctx, g.m.iod, q)
+		if err != nil {
+			return err
+		}
+		if len(m.Ranges) > 0 {
+			return stale("volume %s was written to meanwhile: repeat this", v.Name)
+		}
+		if q.Offset = m.Next; m.Next == 0 {
+			return nil
+		}
+	}
+}
+
+// replaceByCopy gives the copy the name and the settings of a volume. Volume sets go by that name.
+func replaceByCopy(next *recordpb.Group, v, fresh *recordpb.Volume) {
+	scrub.End(next, v.Name)
+	scrub.End(next, fresh.Name)
+	for _, set := range next.VolumeSets {
+		set.Volumes = slices.DeleteFunc(set.Volumes, func(name string) bool { return name == fresh.Name })
+	}
+	for _, schedule := range next.Schedules {
+		for i, id := range schedule.Volumes {
+			if bytes.Equal(id, v.Id) {
+				schedule.Volumes[i] = fresh.Id
+			}
+		}
+	}
+	fresh.Name, v.Name = v.Name, layout.FreeName(next, v.Name, "old")
+	fresh.Comment, fresh.Tags = v.Comment, maps.Clone(v.Tags)
+	fresh.ReadOnly, fresh.Listeners = v.ReadOnly, v.Listeners
+	fresh.Limits, fresh.Priority = proto.CloneOf(v.Limits), v.Priority
+	fresh.CopyRate, fresh.DirtyLimit = v.CopyRate, v.DirtyLimit
+	fresh.TierPolicy, fresh.ScrubSchedule = v.TierPolicy, proto.CloneOf(v.ScrubSchedule)
+	if checkReadPolicy(fresh, v.ReadPolicy) == nil {
+		fresh.ReadPolicy = v.ReadPolicy
+	}
+	v.ReadOnly, v.Listeners, v.Tags, v.TierPolicy = true, nil, nil, nil
+}
