@@ -503,6 +503,27 @@ components:
         to:
           type: string
       type: object
+    BeginEncryptedCopyRequest:
+      properties:
+        unlock:
+          description: 'As in NewEncryption. Empty: those of the volume, or "cluster".'
+          items:
+            type: string
+          type: array
+        volume:
+          type: string
+      type: object
+    BeginEncryptedCopyResponse:
+      properties:
+        copy:
+          description: GROUP/VOLUME.
+          type: string
+        notes:
+          description: The nodes that are not known to unlock it.
+          items:
+            type: string
+          type: array
+      type: object
     Bid:
       description: Bid says how fit the copy of a promotable resource on one node is to lead.
       properties:
@@ -1477,6 +1498,11 @@ components:
         type:
           description: '"served" or "gfs2". Empty: served.'
           type: string
+        unlock:
+          description: 'The ways to unlock a new volume, as in NewEncryption. Empty: it is not encrypted.'
+          items:
+            type: string
+          type: array
         volume:
           description: GROUP/VOLUME, or for GFS2 the path of a disk.
           type: string
@@ -1614,6 +1640,11 @@ components:
         size:
           description: 'Of the mirror, such as "100G". Empty: three quarters of what the disks hold.'
           type: string
+        unlock:
+          description: 'The ways to unlock its mirror, as in NewEncryption. Empty: it is not encrypted.'
+          items:
+            type: string
+          type: array
       type: object
     CreateSnapshotsRequest:
       properties:
@@ -1666,6 +1697,9 @@ components:
         dryRun:
           description: Only say what would be made.
           type: boolean
+        encryption:
+          $ref: '#/components/schemas/NewEncryption'
+          description: 'Unset: it is not encrypted. An older release ignores this, so look for the encryption in a dry run first.'
         group:
           type: string
         name:
@@ -1694,6 +1728,14 @@ components:
       type: object
     CreateVolumeResponse:
       properties:
+        notes:
+          description: The nodes that are not known to unlock it.
+          items:
+            type: string
+          type: array
+        recoveryKey:
+          description: If it was asked for. Nothing shows it again.
+          type: string
         volume:
           $ref: '#/components/schemas/VolumeInfo'
       type: object
@@ -3138,6 +3180,20 @@ components:
           description: Only check that its server answers.
           type: boolean
         fs:
+          type: string
+      type: object
+    FinishEncryptedCopyRequest:
+      properties:
+        snapshot:
+          description: Name of the snapshot whose data the caller has written to the copy, and flushed. It must be the only one.
+          type: string
+        volume:
+          type: string
+      type: object
+    FinishEncryptedCopyResponse:
+      properties:
+        former:
+          description: The new name of the former volume, which is read-only.
           type: string
       type: object
     FirewallRule:
@@ -5112,6 +5168,22 @@ components:
             $ref: '#/components/schemas/User'
           type: array
       type: object
+    ListVolumeKeysRequest:
+      properties:
+        group:
+          description: 'Empty: all that are imported here or shared.'
+          type: string
+        here:
+          description: Only this node tries.
+          type: boolean
+      type: object
+    ListVolumeKeysResponse:
+      properties:
+        volumes:
+          items:
+            $ref: '#/components/schemas/VolumeKeyInfo'
+          type: array
+      type: object
     ListVolumeSetsRequest:
       properties:
         group:
@@ -5599,6 +5671,21 @@ components:
     NameList:
       properties:
         names:
+          items:
+            type: string
+          type: array
+      type: object
+    NewEncryption:
+      description: NewEncryption asks for a volume with a key of its own.
+      properties:
+        recovery:
+          description: The answer has a recovery key. Set it only if a person gets that answer.
+          type: boolean
+        sectorSize:
+          description: 'Bytes of the volume''s blocks, 512 or 4096. 0: as its disks have.'
+          type: integer
+        unlock:
+          description: 'The ways to unlock it. Empty: "cluster".'
           items:
             type: string
           type: array
@@ -7585,6 +7672,22 @@ components:
     RenameDiskGroupResponse:
       properties: {}
       type: object
+    RenewRecoveryKeyRequest:
+      properties:
+        volume:
+          type: string
+      type: object
+    RenewRecoveryKeyResponse:
+      properties:
+        notes:
+          description: Where the former one still works.
+          items:
+            type: string
+          type: array
+        recoveryKey:
+          description: Nothing shows it again.
+          type: string
+      type: object
     RenewServicePasswordRequest:
       description: RenewServicePasswordRequest gives a running service a new password. RecipeService.ShowService tells it.
       properties:
@@ -8734,6 +8837,32 @@ components:
             type: string
           type: array
       type: object
+    RotateVolumeKeyRequest:
+      properties:
+        force:
+          description: Although a node that needs the key fails to use the new ways.
+          type: boolean
+        recoveryKey:
+          description: Needed if no other way works.
+          type: string
+        unlock:
+          description: 'The ways from now on. Empty: the same ones. "cluster" gets a new key.'
+          items:
+            type: string
+          type: array
+        volume:
+          type: string
+      type: object
+    RotateVolumeKeyResponse:
+      properties:
+        notes:
+          description: Where the old wrappings still are.
+          items:
+            type: string
+          type: array
+        volume:
+          $ref: '#/components/schemas/VolumeKeyInfo'
+      type: object
     RotationInfo:
       properties:
         generation:
@@ -9171,6 +9300,11 @@ components:
         size:
           description: Of its data, such as 100G. It never shrinks.
           type: string
+        unlock:
+          description: 'Its data are encrypted, and these unlock them: cluster, or the names of key commands. Only a new service takes it.'
+          items:
+            type: string
+          type: array
       type: object
     ServiceChanges:
       description: ServiceChanges is the result of each operation on a service, and of its plan.
@@ -9219,6 +9353,9 @@ components:
           items:
             type: string
           type: array
+        encryption:
+          $ref: '#/components/schemas/VolumeEncryption'
+          description: 'Of its mirror. Unset: it is not encrypted, or that is not known.'
         groups:
           items:
             type: string
@@ -9389,6 +9526,11 @@ components:
           description: Empty if a check has failed.
           items:
             $ref: '#/components/schemas/ServiceStep'
+          type: array
+        unlock:
+          description: 'Of a creation: as in its request. An older release, which would not encrypt, leaves it out.'
+          items:
+            type: string
           type: array
         user:
           description: Who has begun it, and when, in Unix milliseconds.
@@ -9990,6 +10132,9 @@ components:
       type: object
     SetVolumeUserRequest:
       properties:
+        knowsEncryption:
+          description: The node decrypts the volumes that it uses. One that does not say so gets no encrypted volume.
+          type: boolean
         remove:
           description: It uses the volume no longer.
           type: boolean
@@ -10083,6 +10228,9 @@ components:
         device:
           description: Its block device on this node, if this is one of them.
           type: string
+        encryption:
+          $ref: '#/components/schemas/VolumeEncryption'
+          description: As in VolumeInfo, without locked.
         name:
           type: string
         role:
@@ -11403,6 +11551,8 @@ components:
       type: object
     SurveyedVolume:
       properties:
+        encrypted:
+          type: boolean
         name:
           type: string
         size:
@@ -11920,6 +12070,25 @@ components:
     UnfreezeReplicaResponse:
       properties: {}
       type: object
+    UnlockProof:
+      description: UnlockProof is a node's try. A key that the node has in memory does not count.
+      properties:
+        node:
+          type: string
+        obstacle:
+          description: 'Why it has failed, or is not known to work. Empty: it has worked.'
+          type: string
+      type: object
+    UnlockVolumeRequest:
+      properties:
+        recoveryKey:
+          type: string
+        volume:
+          type: string
+      type: object
+    UnlockVolumeResponse:
+      properties: {}
+      type: object
     UnmountCheckpointRequest:
       description: UnmountCheckpointRequest unmounts a checkpoint on all nodes, and keeps it.
       properties:
@@ -12097,6 +12266,29 @@ components:
         member:
           $ref: '#/components/schemas/ReplicaMember'
       type: object
+    VolumeEncryption:
+      description: VolumeEncryption describes an encrypted volume.
+      properties:
+        cipher:
+          description: In the words of dm-crypt.
+          type: string
+        hasRecovery:
+          type: boolean
+        keyId:
+          description: The check value of its key, in hexadecimal digits. Snapshots and replicas have the same.
+          type: string
+        locked:
+          description: 'Why the node that has its disk group can''t unlock it. Empty: it has the key, or does not serve the volume.'
+          type: string
+        sectorSize:
+          description: Bytes.
+          type: integer
+        unlock:
+          description: The ways to unlock it, without the recovery key.
+          items:
+            type: string
+          type: array
+      type: object
     VolumeInfo:
       properties:
         checksums:
@@ -12115,6 +12307,9 @@ components:
           description: 'Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.'
           format: int64
           type: string
+        encryption:
+          $ref: '#/components/schemas/VolumeEncryption'
+          description: 'Unset: it is not encrypted.'
         exports:
           description: 'Where clients reach it: paths and addresses.'
           items:
@@ -12183,6 +12378,18 @@ components:
           type: array
         vacateObstacle:
           description: 'Why it does not get off a disk that it is leaving piece by piece; empty: nothing of the kind.'
+          type: string
+      type: object
+    VolumeKeyInfo:
+      properties:
+        encryption:
+          $ref: '#/components/schemas/VolumeEncryption'
+        nodes:
+          items:
+            $ref: '#/components/schemas/UnlockProof'
+          type: array
+        volume:
+          description: GROUP/VOLUME. Snapshots are left out.
           type: string
       type: object
     VolumeLimits:
@@ -12582,6 +12789,11 @@ components:
         size:
           format: int64
           type: string
+        unlock:
+          description: As in CreateServiceRequest.
+          items:
+            type: string
+          type: array
       type: object
     WorkRequest.Open:
       description: Open adds the rules that firewalld lacks.
@@ -18281,6 +18493,132 @@ paths:
           $ref: '#/components/responses/Error'
       tags:
         - UserService
+  /holdfast.v1.VolumeKeyService/BeginCopy:
+    post:
+      description: 'BeginCopy makes an empty volume like another one, with a new key. It finds one that an earlier call has made. Role: administrator.'
+      operationId: VolumeKeyService_BeginCopy
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/BeginEncryptedCopyRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/BeginEncryptedCopyResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - VolumeKeyService
+  /holdfast.v1.VolumeKeyService/FinishCopy:
+    post:
+      description: 'FinishCopy gives the copy the place of its volume, if that is detached and has not changed since a snapshot. Role: administrator.'
+      operationId: VolumeKeyService_FinishCopy
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/FinishEncryptedCopyRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/FinishEncryptedCopyResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - VolumeKeyService
+  /holdfast.v1.VolumeKeyService/List:
+    post:
+      description: 'List has the nodes try to unlock the encrypted volumes now. Role: operator.'
+      operationId: VolumeKeyService_List
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ListVolumeKeysRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ListVolumeKeysResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - VolumeKeyService
+  /holdfast.v1.VolumeKeyService/RenewRecovery:
+    post:
+      description: 'RenewRecovery replaces a volume''s recovery key. Role: administrator.'
+      operationId: VolumeKeyService_RenewRecovery
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RenewRecoveryKeyRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RenewRecoveryKeyResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - VolumeKeyService
+  /holdfast.v1.VolumeKeyService/Rotate:
+    post:
+      description: 'Rotate wraps a volume''s key anew. The old wrappings go when the nodes have tried the new ones. Role: administrator.'
+      operationId: VolumeKeyService_Rotate
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RotateVolumeKeyRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RotateVolumeKeyResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - VolumeKeyService
+  /holdfast.v1.VolumeKeyService/Unlock:
+    post:
+      description: 'Unlock a volume on this node with its recovery key, for as long as the node uses it. Role: administrator.'
+      operationId: VolumeKeyService_Unlock
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/UnlockVolumeRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/UnlockVolumeResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - VolumeKeyService
   /holdfast.v1.VolumeService/AddMirror:
     post:
       description: 'Add a mirror to the volume `volume`. Role: administrator.'
@@ -18883,5 +19221,7 @@ tags:
     name: TypeService
   - description: UserService is about who may do what.
     name: UserService
+  - description: VolumeKeyService is about the ways to unlock volumes. A way is "cluster", for a key that the nodes hold, or the name of a key command. A change also applies to the snapshots that share the volume's key.
+    name: VolumeKeyService
   - description: VolumeService is about volumes. Names are GROUP/VOLUME, or VOLUME where one group has it.
     name: VolumeService

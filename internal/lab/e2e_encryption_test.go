@@ -57,7 +57,7 @@ func TestEncryptedService(t *testing.T) {
 		insert)
 	r.says("n3", "until holdfast site ready | grep 'also by itself'; do sleep 0.2; done")
 	r.killAll("n1", "n2")
-	r.says("n3", rows("4000")+"; ./sql CHECKPOINT; holdfast volume key unlock shop/data --recovery-key-file made")
+	r.says("n3", rows("4000")+"; holdfast volume key unlock shop/data --recovery-key-file made")
 	r.says("n4", "for dir in . "+r.Dir()+`; do
 		if grep -rlD skip -e MillerHasMeasles -e "$(grep HFRK1 made)" --exclude made $dir; then exit 1; fi; done`)
 }
