@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestEncryptedService: a database lives through a failover, an upgrade of its daemons, a power cut and the loss of its
+// TestEncryptedService: a database lives through a failover, restarts of its daemons, a power cut and the loss of its
 // site. Its rows are on no disk, and in no state directory.
 func TestEncryptedService(t *testing.T) {
 	t.Parallel()
@@ -34,7 +34,9 @@ func TestEncryptedService(t *testing.T) {
 		"nothing was changed")
 	r.says("n1", "holdfast service snapshot shop monday; "+insert)
 
-	t.Log("the data path is killed under the mounted file system, and then the service moves")
+	t.Log("the data path is replaced and killed under the mounted file system, and then the service moves")
+	r.says("n1", `iod=$(cat /run/holdfast/iod.lock); kill -TERM $iod; tail --pid $iod -s 0.1 -f /dev/null
+		./sql "UPDATE patients SET note = note"`)
 	r.says("n1", "kill -KILL $(cat /run/holdfast/iod.lock /run/holdfast/vold.lock); "+insert+"; "+rows("3000"))
 	r.says("n1", "holdfast group switch shop --to n2; "+rows("3000"))
 

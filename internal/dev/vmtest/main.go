@@ -95,8 +95,9 @@ var machines = []machine{
 	},
 	{
 		name: "dm-crypt", pkg: "./internal/node/vold", run: "^TestDMCrypt$", alone: true,
-		modules: []string{"dm_crypt", "loop", "xts", "ecb", "aes_generic"}, programs: []string{"cryptsetup", "perl"},
-		own: map[string]string{"encryption.md": "docs/reference/encryption.md"},
+		modules:  []string{"dm_crypt", "loop", "xts", "ecb", "aes_generic", "crc32c_generic", "ext4"},
+		programs: []string{"cryptsetup", "perl", "mkfs.ext4"},
+		own:      map[string]string{"encryption.md": "docs/reference/encryption.md"},
 	},
 	{
 		name: "softdog", pkg: "./internal/node/guardd", run: "^TestVMWatchdogOfAKilledGuard$",

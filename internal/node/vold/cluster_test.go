@@ -60,13 +60,6 @@ func (m *testMonitor) members(nodes ...string) {
 	m.tell()
 }
 
-func (m *testMonitor) speak(protocol uint32) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.protocol = protocol
-	m.tell()
-}
-
 func (m *testMonitor) tell() {
 	close(m.changed)
 	m.changed = make(chan struct{})

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/admin/offline"
@@ -20,6 +22,14 @@ import (
 
 // TestDMCrypt follows the rescue of docs/reference/encryption.md: the kernel reads our volume, and we read its writes.
 func TestDMCrypt(t *testing.T) {
+	// The files of disks need O_DIRECT, which tmpfs lacks.
+	dir := t.TempDir()
+	const mount = `/bin/mkfs.ext4 -q -O ^has_journal $0/image 256M; mount -t ext4 -o loop $0/image $0`
+	if out, err := exec.Command("sh", "-ec", mount, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	t.Setenv("TMPDIR", dir)
 	for _, sectorSize := range []uint32{512, 4096} {
 		t.Run(fmt.Sprint(sectorSize), func(t *testing.T) { rescue(t, sectorSize) })
 	}

@@ -416,3 +416,10 @@ func TestStandbyMustUnlock(t *testing.T) {
 	n2.must(n2.client("here/g/v", readMarker("0 4M")))
 	do(n2.host, n2.volumes.Detach, &v1.DetachVolumeRequest{Volume: "g/v", Here: true})
 }
+
+func (m *testMonitor) speak(protocol uint32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.protocol = protocol
+	m.tell()
+}
