@@ -4,6 +4,7 @@
 //	C2  512 bytes of zeroes below read as zeroes above. So Zero and Status pass unchanged, and holes stay holes. The
 //	    unit is smaller than some sectors, because a disk with small blocks may tear the first write to a large one.
 //	C3  The layer has at most [Memory] bytes of its own. Further writes wait in order, and hold up no other request.
+//	C4  The cipher's work on a long request is a [block.Job], so that other processors can do it.
 package crypt
 
 import (
@@ -92,6 +93,7 @@ type read struct {
 	block.Request
 	device *Device
 	user   *block.Request
+	job    block.Job
 	next   *read
 }
 
@@ -99,6 +101,7 @@ func (d *Device) read(user *block.Request) {
 	r := d.freeReads
 	if r == nil {
 		r = &read{device: d}
+		r.job.Owner, r.job.Work = r, r.decrypt
 	} else {
 		d.freeReads = r.next
 	}
@@ -112,15 +115,21 @@ func (d *Device) read(user *block.Request) {
 }
 
 // Completed implements [block.Owner].
-func (r *read) Completed(*block.Request) {
+func (r *read) Completed(ended *block.Request) {
 	d, user, err := r.device, r.user, r.Err
-	if err == nil {
-		Decrypt(d.cipher, user.Data, user.Offset)
+	if hasCiphertext := ended == &r.Request && err == nil; hasCiphertext {
+		if len(user.Data) >= block.Bulk {
+			block.Offload(d.loop, &r.job)
+			return
+		}
+		r.decrypt()
 	}
-	*r = read{device: d, next: d.freeReads}
+	r.Request, r.user, r.next = block.Request{}, nil, d.freeReads
 	d.freeReads = r
 	d.complete(user, err)
 }
+
+func (r *read) decrypt() { Decrypt(r.device.cipher, r.user.Data, r.user.Offset) }
 
 // Decrypt in place what was read at an offset of a volume: C2. It may run on any thread.
 func Decrypt(cipher *xts.Cipher, data []byte, offset int64) {
@@ -173,8 +182,10 @@ type piece struct {
 	block.Request
 	device *Device
 	write  *write
-	buffer []byte
-	next   *piece
+	// plain is the user's, and buffer the layer's.
+	plain, buffer []byte
+	job           block.Job
+	next          *piece
 }
 
 func (d *Device) write(user *block.Request) {
@@ -208,6 +219,11 @@ func (d *Device) send() {
 		if w.sent == len(w.user.Data) {
 			d.first = w.next
 		}
+		if n >= block.Bulk {
+			block.Offload(d.loop, &p.job)
+			continue
+		}
+		p.encrypt()
 		d.below.Submit(&p.Request)
 	}
 }
@@ -220,27 +236,33 @@ func (d *Device) newPiece(w *write, n int) *piece {
 	p := d.freePieces
 	if p == nil {
 		p = &piece{device: d}
+		p.job.Owner, p.job.Work = p, p.encrypt
 	} else {
 		d.freePieces = p.next
 	}
 	d.used += cost(n)
 	offset := w.user.Offset + int64(w.sent)
-	p.write, p.buffer = w, d.loop.Alloc(n)
-	d.cipher.Encrypt(p.buffer, w.user.Data[w.sent:][:n], offset)
+	p.write, p.plain, p.buffer = w, w.user.Data[w.sent:][:n], d.loop.Alloc(n)
 	p.Request = block.Request{
 		Op: block.Write, Flags: w.user.Flags, Offset: offset, Length: int64(n), Data: p.buffer, Owner: p,
 	}
 	return p
 }
 
+func (p *piece) encrypt() { p.device.cipher.Encrypt(p.buffer, p.plain, p.Offset) }
+
 // Completed implements [block.Owner].
-func (p *piece) Completed(*block.Request) {
+func (p *piece) Completed(ended *block.Request) {
 	d, w := p.device, p.write
+	if ended == &p.job.Request {
+		d.below.Submit(&p.Request)
+		return
+	}
 	w.err = cmp.Or(w.err, p.Err)
 	w.pieces--
 	d.used -= cost(len(p.buffer))
 	d.loop.Free(p.buffer)
-	*p = piece{device: d, next: d.freePieces}
+	p.Request, p.write, p.plain, p.buffer, p.next = block.Request{}, nil, nil, nil, d.freePieces
 	d.freePieces = p
 	if w.pieces == 0 && w.sent == len(w.user.Data) {
 		d.complete(w.user, w.err)

@@ -21,6 +21,7 @@ type rig struct {
 	disk   *volsim.Disk
 	device *Device
 	ended  int
+	jobs   int
 }
 
 func newCipher(t *testing.T, sectorSize int) *xts.Cipher {
@@ -36,6 +37,8 @@ func newRig(t *testing.T, size int64, sectorSize int) *rig {
 	r.disk = volsim.NewDisk(r.loop, rand.New(rand.NewPCG(1, 2)), "disk", size, sectorSize)
 	r.disk.Latency, r.disk.Jitter = time.Millisecond, time.Millisecond
 	r.disk.Thin()
+	delays := rand.New(rand.NewPCG(3, 4)) // jobs overtake each other
+	r.loop.JobTime = func() time.Duration { r.jobs++; return time.Duration(delays.Int64N(5e6)) }
 	r.device = New(r.loop, r.disk, newCipher(t, sectorSize))
 	return r
 }
@@ -97,7 +100,7 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// TestDiskHasTheCiphertext: C1, also of a write that goes in pieces.
+// TestDiskHasTheCiphertext: C1 and C4, also of a write that goes in pieces.
 func TestDiskHasTheCiphertext(t *testing.T) {
 	const offset, length = 3 << 12, 2*Memory + 4096
 	r := newRig(t, 10<<20, 4096)
@@ -109,6 +112,9 @@ func TestDiskHasTheCiphertext(t *testing.T) {
 	newCipher(t, 4096).Encrypt(want[offset:offset+length], plain, offset)
 	if !bytes.Equal(r.disk.Bytes(), want) || !bytes.Equal(r.read(offset, length), plain) {
 		t.Error("the disk or a read has other bytes")
+	}
+	if want := length/maxPiece + 1; r.jobs != want {
+		t.Errorf("%d jobs, want %d: one for each long piece, and one for the read", r.jobs, want)
 	}
 }
 
