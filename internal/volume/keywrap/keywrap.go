@@ -36,7 +36,7 @@ func (Key) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("(key)")) }
 // Check returns the value by which records know a key.
 func (k *Key) Check() []byte {
 	mac := hmac.New(sha256.New, k[:])
-	mac.Write([]byte("holdfast volume key check 1"))
+	mac.Write([]byte("Holdfast volume key check 1"))
 	return mac.Sum(nil)[:CheckSize]
 }
 
@@ -71,7 +71,7 @@ func Unwrap(w *recordpb.Wrapping, check, secret []byte) (*Key, error) {
 
 // boxOf has a key of its own for each salt, so its nonce can be zero.
 func boxOf(secret, salt []byte) cipher.AEAD {
-	key := must(hkdf.Key(sha256.New, secret, salt, "holdfast volume key wrapping 1", 32))
+	key := must(hkdf.Key(sha256.New, secret, salt, "Holdfast volume key wrapping 1", 32))
 	defer clear(key)
 	return must(cipher.NewGCM(must(aes.NewCipher(key))))
 }

@@ -32,9 +32,9 @@ func TestGolden(t *testing.T) {
 	e := &recordpb.Encryption{KeyCheck: key.Check(), SectorSize: 4096}
 	e.Wrappings = append(e.Wrappings, Wrap(key, "cluster", secret[:], salt))
 	record, _ := proto.Marshal(e)
-	const want = "0a1021574cb24ab65981035ee5b1412c52a61080201a7d0a07636c75737465721220606162636465666768696a6b6c6d6e6f" +
-		"707172737475767778797a7b7c7d7e7f1a50e0e3479295e614aed9f0fa2fb31e8cdc920ffb13ac7ea4e6fed379f300bf894f" +
-		"a8e23ffc7845d8648e9e93b2e4c1600932c5c90d4209b6877f6e8babbfbd343c1cb348c52650dd11bbc1fa2e203b6ade"
+	const want = "0a10a2d6481fdcc53bc2cbe1719eae3d32fd1080201a7d0a07636c75737465721220606162636465666768696a6b6c6d6e6f" +
+		"707172737475767778797a7b7c7d7e7f1a506fbd47477b03850eb8e5aa145609c752acea16ec1c4e7f930a9da02ee677721f" +
+		"e768cf4e3fe82c90ff1fd231384e18e4997202d494d1c41988d0df918bc844a4def557e275b806a9aef7c108341ae237"
 	if got := fmt.Sprintf("%x", record); got != want {
 		t.Errorf("the record is\n%s, want\n%s", got, want)
 	}
