@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"github.com/holdfast-ha/holdfast/internal/volume/keywrap"
 	"io"
 	"net"
 	"os"
@@ -59,6 +60,7 @@ var fittingArguments = map[string]string{
 	"site set":                "a --role guest",
 	"snapshot cache set":      "a/b --limit 1G",
 	"user cert":               "a --out b",
+	"volume key unlock":       "a/b --recovery-key-file key",
 	"volume export":           "a/b c --cert /a --key /b --client-ca /c",
 	"diff":                    "-f group.yaml",
 	"guest create":            "a --from a/b",
@@ -99,6 +101,7 @@ func TestCommandsWorkFromAfar(t *testing.T) {
 	authority, err := identity.NewAuthority(strings.Repeat("a", 32), 1)
 	if err == nil {
 		err = errors.Join(authority.WriteClient("alice", "alice"),
+			os.WriteFile("key", []byte(keywrap.FormatRecovery([keywrap.SecretSize]byte{})), 0o600),
 			os.WriteFile("plan.yaml", []byte("name: shop\ntiers: [{group: web}]\n"), 0o600),
 			os.WriteFile("group.yaml", []byte("kind: Group\nname: web\nsystemList: [n1]\n"), 0o600))
 	}
