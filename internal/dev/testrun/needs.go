@@ -82,6 +82,7 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"virsh", "libvirt-clients"},
 	{"swtpm", "swtpm swtpm-tools"}, // libvirt wants the tools
 	{"clevis", "clevis"},
+	{"tpm2_flushcontext", "tpm2-tools"},
 	{"/usr/libexec/tangd", "tang"},
 	{"/usr/share/doc/libtss2-tcti-swtpm0", "libtss2-tcti-swtpm0 libtss2-esys-3.0.2-0 libtss2-rc0"}, // of systemd-creds
 	{"/usr/share/OVMF", "ovmf"},

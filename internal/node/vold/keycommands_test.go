@@ -46,7 +46,6 @@ func TestKeyFromTPM(t *testing.T) {
 		tpm := exec.Command("swtpm", "socket", "--tpm2", "--tpmstate", "dir="+k.dir, "--flags",
 			"not-need-init,startup-clear", "--server", "type=unixio,path="+socket,
 			"--ctrl", "type=unixio,path="+socket+".ctrl")
-		tpm.Stderr = t.Output()
 		k.must(tpm.Start())
 		stop := func() { _ = tpm.Process.Kill(); _ = tpm.Wait() }
 		t.Cleanup(stop)
@@ -54,9 +53,11 @@ func TestKeyFromTPM(t *testing.T) {
 		return stop
 	}
 	device := "--tpm2-device=swtpm:path=" + socket
+	// For a real TPM the kernel ends the sessions that a program leaves.
+	endSessions := "tpm2_flushcontext --loaded-session --tcti swtpm:path=" + socket + "; "
 	k.outlivesServer("tpm", start,
 		"head -c 32 /dev/urandom | systemd-creds encrypt --with-key=tpm2 --name=holdfast "+device+" - tpm.cred",
-		"exec systemd-creds decrypt --name=holdfast "+device+" ../tpm.cred -")
+		endSessions+"exec systemd-creds decrypt --name=holdfast "+device+" ../tpm.cred -")
 }
 
 func TestKeyFromTang(t *testing.T) {
