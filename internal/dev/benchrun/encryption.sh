@@ -64,5 +64,5 @@ for kind in $kinds; do
 	postgres pg_ctl -s -w -D "$dir/$kind/db" -o "-h '' -k $dir/$kind -c max_wal_size=96MB" -l "$dir/$kind/log" start
 	postgres pgbench -q -i -s 4 -h "$dir/$kind" postgres 2>/dev/null
 done
-sync
+sync -f "$dir/plain" "$dir/encrypted"
 for clients in 1 8; do compare "pgbench $clients" transactions $clients; done
