@@ -70,6 +70,21 @@ func TestWhatNoRuleKnowsIsNotWell(t *testing.T) {
 	}
 }
 
+func TestEncryptedVolumes(t *testing.T) {
+	for want, v := range map[string]*v1.VolumeInfo{
+		"":                       {Encryption: &v1.VolumeEncryption{HasRecovery: true}},
+		"volume-no-recovery-key": {Encryption: &v1.VolumeEncryption{}},
+		"volume-locked":          {Encryption: &v1.VolumeEncryption{HasRecovery: true, Locked: "no key"}},
+		"volume-damaged":         {Encryption: &v1.VolumeEncryption{HasRecovery: true, Locked: "no key"}, Lost: 1},
+	} {
+		v.State = v1.VolumeState_VOLUME_STATE_HEALTHY
+		s := Storage{Volumes: []*v1.VolumeInfo{v}}
+		if got := codesOf(s.Conditions(time.Time{})); got != want {
+			t.Errorf("%v: %q, want %q", v, got, want)
+		}
+	}
+}
+
 func TestScrubs(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	soon, past := timestamppb.New(now.Add(time.Hour)), timestamppb.New(now.Add(-2*scrubPatience))
