@@ -46,7 +46,8 @@ func TestVolumeCommands(t *testing.T) {
 	iod := &clitest.Daemon{Answers: map[string]proto.Message{
 		"State": &iodpb.StateResponse{
 			Loops: []*iodpb.LoopState{{Busy: 1_500_000, Volumes: [][]byte{{10}}}, {Busy: 2000}},
-			Disks: []*iodpb.DiskState{{Id: disk, Path: "/dev/sdb", Counters: &iodpb.Counters{Writes: 5, WriteBytes: 20480, WriteTime: 5000}}},
+			Disks: []*iodpb.DiskState{{Id: disk, Path: "/dev/sdb",
+				Counters: &iodpb.Counters{Writes: 5, WriteBytes: 20480, WriteTime: 5000}}},
 			Volumes: []*iodpb.VolumeState{{Counters: &iodpb.Counters{Reads: 2, ReadBytes: 8192, ReadTime: 300, InFlight: 1}, Table: &tablepb.Table{Volume: []byte{10}, Name: "data/web", BlockSize: 512, Generation: 17,
 				Root: &tablepb.Target{Length: 4 << 30, Kind: &tablepb.Target_Mirror{Mirror: &tablepb.Mirror{Region: 1 << 20, Plexes: []*tablepb.Plex{{State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extent}}}}}}}}},
 		"Trace": &iodpb.TraceResponse{Records: []*iodpb.TraceRecord{{At: 1_500_000_000, Volume: []byte{10}, Op: "write", Offset: 4096, Length: 512, Took: 120_000, Error: "no space"}}},

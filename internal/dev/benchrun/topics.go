@@ -56,6 +56,7 @@ var topics = []topic{
 		goBench + "Workers -benchtime 7x ./internal/volume/serve",
 		product + "-jobs loops " + inMemory,
 	}},
+	{"encryption", []string{"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/encryption.sh"}},
 	{"neighbours", []string{product + "-jobs neighbours"}},
 	{"space", []string{product + "-jobs space"}},
 	{"durable", []string{volbench + "-groups '^nodes$'"}},

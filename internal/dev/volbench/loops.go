@@ -28,7 +28,7 @@ type node struct {
 // loops compares an iod that may use all processors with one that has one loop and no workers.
 func (a *arena) loops() error {
 	all, one := a.node("all"), a.node("one", "env", "GOMAXPROCS=1")
-	fmt.Fprintln(a.out, "mirrors with checksums\tbusy\tone loop/s\tall/s\t×\tiod µs each, one loop\tall\tclient µs each\t")
+	fmt.Fprintln(a.out, "mirrors with checksums\tbusy\tone loop/s\tall/s\t×\tiod µs, one loop\tall\tclient µs\t")
 	for _, busy := range []int{2, 1} {
 		for _, j := range pumpJobs {
 			var ours, theirs, clients []result

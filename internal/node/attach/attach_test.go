@@ -114,14 +114,16 @@ func iod(dir string) error {
 	if err != nil {
 		return err
 	}
-	m, err := New(Options{RunDir: dir, Keeper: k, Driver: keeperpb.Driver_DRIVER_FUSE, Helper: []string{"/proc/self/exe", HelperCommand},
+	m, err := New(Options{RunDir: dir, Keeper: k, Driver: keeperpb.Driver_DRIVER_FUSE,
+		Helper:  []string{"/proc/self/exe", HelperCommand},
 		Journal: os.Getenv(journalVariable) != ""})
 	if err != nil {
 		return err
 	}
 	var d *Device
 	if len(items) == 0 {
-		d, err = m.Attach(context.Background(), Volume{ID: make([]byte, 16), Group: "data", Name: "vol", Link: filepath.Join(dir, "links", "data", "vol")}, loop, disk)
+		d, err = m.Attach(context.Background(), Volume{ID: make([]byte, 16), Group: "data", Name: "vol",
+			Link: filepath.Join(dir, "links", "data", "vol")}, loop, disk)
 	} else {
 		d, err = m.Resume(context.Background(), items[0], loop, disk)
 	}

@@ -147,11 +147,13 @@ func record(dir string) error {
 	if err != nil {
 		return err
 	}
-	m, err := New(Options{RunDir: dir, Keeper: k, Driver: keeperpb.Driver_DRIVER_FUSE, Helper: []string{"/proc/self/exe", HelperCommand}, Log: quietLog()})
+	m, err := New(Options{RunDir: dir, Keeper: k, Driver: keeperpb.Driver_DRIVER_FUSE,
+		Helper: []string{"/proc/self/exe", HelperCommand}, Log: quietLog()})
 	if err != nil {
 		return err
 	}
-	d, err := m.Attach(context.Background(), Volume{ID: make([]byte, 16), Group: "data", Name: "vol", Link: filepath.Join(dir, "links", "data", "vol")}, loop,
+	d, err := m.Attach(context.Background(), Volume{ID: make([]byte, 16), Group: "data", Name: "vol",
+		Link: filepath.Join(dir, "links", "data", "vol")}, loop,
 		&recorder{Device: v, log: log, disk: -1})
 	if err != nil {
 		return err

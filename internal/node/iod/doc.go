@@ -1,8 +1,8 @@
 // Package iod is the data path of a node: one process that holds disks, serves
 // volumes by the tables that vold compiles, and presents them. It knows no policy.
 //
-// It runs up to one [ring.Loop] for each processor. A loop with its disk groups is a shard, and shards share no disk and
-// no volume. What is asked over the socket runs in goroutines that bring a function to a loop and wait for its answer.
+// It runs up to one [ring.Loop] for each processor. A loop with its disk groups is a shard, and shards share no disk
+// and no volume. Calls over the socket run in goroutines that bring a function to a loop and wait for its answer.
 //
 //	I1  Nothing acknowledged depends on who asked: vold may die at any time, and I/O goes on. Only what needs its
 //	    decision waits for it: a volume that is held, no longer than its limit and than vold lives, and a write whose plex has failed.

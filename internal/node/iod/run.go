@@ -172,7 +172,8 @@ func startLoops(o Options) ([]*ring.Loop, error) {
 var last []*os.File
 
 // successorVariable tells an iod, in its environment, that it is the successor of a running one, with these descriptors: it closes
-// 3 when it is ready to begin, 4 ends with its predecessor, and 5 is the lock of both. Its value is the predecessor's number of loops.
+// 3 when it is ready to begin, 4 ends with its predecessor, and 5 is the lock of both.
+// Its value is the predecessor's number of loops.
 const successorVariable = "HOLDFAST_IOD_SUCCESSOR"
 
 // startSuccessor returns when the next iod, by the program that has our name now, has its memory: what takes long is done

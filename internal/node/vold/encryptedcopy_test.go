@@ -118,3 +118,11 @@ func TestEncryptionByCopy(t *testing.T) {
 	}
 	k.hasNone()
 }
+
+func TestUnfinishedCopyHasNoUsers(t *testing.T) {
+	k := newKeyHost(t)
+	k.source("v", 1)
+	_, err := k.encrypt(true, func(proto.Message) error { return nil })
+	k.must(err)
+	refuses(k.host, "unfinished copy", k.volumes.Attach, &v1.AttachVolumeRequest{Volume: "g/v.encrypting"})
+}

@@ -423,3 +423,18 @@ func (m *testMonitor) speak(protocol uint32) {
 	m.protocol = protocol
 	m.tell()
 }
+
+// A clone shares the key of its original, but not the ways to unlock it.
+func TestCloneHasItsOwnRecoveryKey(t *testing.T) {
+	k := newKeyHost(t)
+	recoveryKey := k.create(encrypted("v", 1))
+	do(k.host, k.Create, snapshotOf("full", "copy", "v"))
+	k.reaches("v.copy", "ready")
+	do(k.host, k.Dissociate, &v1.DissociateSnapshotsRequest{Group: "g", Snapshots: []string{"v.copy"}})
+	renewed := do(k.host, k.keys.RenewRecovery, &v1.RenewRecoveryKeyRequest{Volume: "g/v.copy"})
+	if !strings.Contains(renewed.String(), "volume v has the same key") {
+		t.Errorf("notes: %q", renewed.Notes)
+	}
+	do(k.host, k.keys.Unlock, &v1.UnlockVolumeRequest{Volume: "g/v", RecoveryKey: recoveryKey})
+	do(k.host, k.keys.Unlock, &v1.UnlockVolumeRequest{Volume: "g/v.copy", RecoveryKey: renewed.RecoveryKey})
+}

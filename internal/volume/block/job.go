@@ -1,7 +1,7 @@
 package block
 
-// A Job is bulk work on memory, such as checksums or a cipher. Another thread may do it, so that one busy volume can use
-// several processors. It is worth that from [Bulk] bytes on.
+// A Job is bulk work on memory, such as checksums or a cipher. Another thread may do it, so that one busy volume can
+// use several processors. It is worth that from [Bulk] bytes on.
 //
 // Its submitter embeds it, and reuses it, as with a [Request]. Only Owner of that request counts.
 type Job struct {

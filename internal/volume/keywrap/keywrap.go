@@ -108,6 +108,10 @@ func SecretOf(output []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it has printed %d bytes, and a key needs at least %d random ones", len(secret),
 			SecretSize)
 	}
+	if !looksRandom(secret) {
+		return nil, errors.New("it has printed a message or a pattern, and no key: print random bytes, or their " +
+			"digits in hexadecimal or Base64")
+	}
 	if !isText(secret) { // random bytes may begin and end with anything
 		return output, nil
 	}
@@ -116,6 +120,17 @@ func SecretOf(output []byte) ([]byte, error) {
 		return bytes.ToLower(secret), nil
 	}
 	return secret, nil
+}
+
+// looksRandom is false for what a program prints by mistake, such as the error page of a key server. Of 32 random
+// hexadecimal digits, fewer than one in ten billion has under six different ones.
+func looksRandom(secret []byte) bool {
+	const leastDifferent = 6
+	different := map[byte]bool{}
+	for _, b := range secret {
+		different[b] = true
+	}
+	return len(different) >= leastDifferent && !(isText(secret) && bytes.ContainsAny(secret, ` "{<:`))
 }
 
 func isText(b []byte) bool {

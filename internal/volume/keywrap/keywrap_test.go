@@ -102,6 +102,8 @@ func TestOutputOfKeyCommands(t *testing.T) {
 		digits: digits, digits + "\n": digits, "\ufeff" + strings.ToUpper(digits) + "\r\n": digits,
 		"Base64+" + digits + "\r\nMore=\r\n": "Base64+" + digits + "\nMore=", binary: binary,
 		"": "", "hunter2\n": "", strings.Repeat("\n", 40): "", binary[1:]: "",
+		strings.Repeat("\x00", 32): "", "Error: could not connect to the key server": "",
+		`{"errors":["permission_denied_to_you"]}`: "",
 	} {
 		if got, err := SecretOf([]byte(output)); string(got) != want || (err != nil) != (want == "") {
 			t.Errorf("%q gives %q, %v", output, got, err)

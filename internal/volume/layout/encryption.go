@@ -16,17 +16,35 @@ func SameKey(a, b *recordpb.Volume) bool {
 	return bytes.Equal(a.GetEncryption().GetKeyCheck(), b.GetEncryption().GetKeyCheck())
 }
 
-// EncryptionsWith returns all records of a key in a group, also those of deleted and of future volumes.
+// EncryptionsWith returns all records of a key in a group, also those of future volumes.
 func EncryptionsWith(g *recordpb.Group, check []byte) (all []*recordpb.Encryption) {
 	for _, v := range g.Volumes {
 		all = append(append(all, v.Encryption), v.Replica.GetKeys()...)
 	}
-	for _, d := range g.Deleted {
-		all = append(all, d.Volume.GetEncryption())
-	}
 	return slices.DeleteFunc(all, func(e *recordpb.Encryption) bool {
 		return e == nil || !bytes.Equal(e.KeyCheck, check)
 	})
+}
+
+// EncryptionsOf returns the records that change with those of a volume: of its source, of all their snapshots, and those
+// that its replica keeps. A snapshot that was dissociated has the same key, but its own ways to unlock that.
+func EncryptionsOf(g *recordpb.Group, v *recordpb.Volume) []*recordpb.Encryption {
+	source := oldestSource(g, v)
+	log, family := LogOf(g, source), &recordpb.Group{}
+	for _, other := range g.Volumes {
+		if oldestSource(g, other) == source || other == log {
+			family.Volumes = append(family.Volumes, other)
+		}
+	}
+	return EncryptionsWith(family, v.GetEncryption().GetKeyCheck())
+}
+
+// oldestSource is the volume itself unless that is a snapshot.
+func oldestSource(g *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
+	if source := SourceOf(g, v); source != nil {
+		return oldestSource(g, source)
+	}
+	return v
 }
 
 // ReplicatesEncrypted reports whether a configuration has an encrypted volume.
@@ -73,6 +91,11 @@ func changeEncryption(old, next *recordpb.Group) error {
 		}
 		if !SameKey(was, v) || was.Encryption.SectorSize != v.Encryption.SectorSize {
 			return fmt.Errorf("%w: volume %s keeps its key and its sector size", ErrInvalid, v.Name)
+		}
+		// Only changes of the original are copied again, so what a user wrote there would stay.
+		if v.Tags[terms.TagEncrypts] != "" && (v.Attached || len(v.Users) > 0 || len(v.Listeners) > 0) {
+			return fmt.Errorf("%w: volume %s is an unfinished copy: repeat holdfast volume encrypt on its original",
+				ErrInvalid, v.Name)
 		}
 		if len(was.Encryption.Wrappings) > 0 && len(v.Encryption.Wrappings) == 0 {
 			return fmt.Errorf("%w: nothing could unlock volume %s", ErrInvalid, v.Name)

@@ -285,7 +285,7 @@ func (s keyService) RenewRecovery(
 	return m, nil
 }
 
-// rewrap replaces some wrappings in all records of a volume's key.
+// rewrap replaces some wrappings in the records of a volume and its snapshots.
 func (g *group) rewrap(
 	ctx context.Context, action string, v *recordpb.Volume, isOld func(*recordpb.Wrapping) bool,
 	fresh ...*recordpb.Wrapping,
@@ -297,7 +297,7 @@ func (g *group) rewrap(
 		if layout.ByID(next, v.Id) == nil {
 			return notFound("volume %s was deleted meanwhile", v.Name)
 		}
-		for _, e := range layout.EncryptionsWith(next, v.Encryption.KeyCheck) {
+		for _, e := range layout.EncryptionsOf(next, layout.ByID(next, v.Id)) {
 			e.Wrappings = slices.DeleteFunc(e.Wrappings, isOld)
 			for _, w := range fresh {
 				e.Wrappings = append(e.Wrappings, proto.CloneOf(w))
@@ -320,6 +320,12 @@ func (g *group) oldWrappings(ctx context.Context, v *recordpb.Volume) (notes []s
 	}
 	if len(behind) > 0 {
 		notes = append(notes, "these disks were not reached, and keep the old records: "+strings.Join(behind, ", "))
+	}
+	changed := layout.EncryptionsOf(g.Config(), cmp.Or(layout.ByID(g.Config(), v.Id), v))
+	for _, other := range g.Config().Volumes {
+		if other.Snapshot == nil && layout.SameKey(other, v) && !slices.Contains(changed, other.Encryption) {
+			notes = append(notes, fmt.Sprintf("volume %s has the same key, and keeps its own ways to unlock it", other.Name))
+		}
 	}
 	for _, member := range layout.LogOf(g.Config(), v).GetReplica().GetConfig().GetMembers() {
 		if member.Name != g.Config().Site.GetName() && member.BunkerOf == "" {

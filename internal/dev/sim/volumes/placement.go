@@ -6,8 +6,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
-// One path has all of a simulated node, where iod has one for each loop. That is the same as long as vold never asks for
-// something that joins two loops. So iod's own placement runs beside the path, with a loop for each group.
+// One path has all of a simulated node, where iod has one for each loop. That is the same as long as vold never asks
+// for something that joins two loops. So iod's own placement runs beside the path, with a loop for each group.
 type loops struct {
 	placement *datapath.Placement
 	count     int

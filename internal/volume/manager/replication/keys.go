@@ -87,7 +87,7 @@ func (g *Group) wrapSent(
 
 // knownKey returns a record by which this site can unlock a key, or nil. A deleted volume may go at any moment.
 func knownKey(c *recordpb.Group, check []byte) *recordpb.Encryption {
-	for _, e := range layout.EncryptionsWith(&recordpb.Group{Volumes: c.Volumes}, check) {
+	for _, e := range layout.EncryptionsWith(c, check) {
 		if len(e.Wrappings) > 0 {
 			return e
 		}
