@@ -52,6 +52,12 @@ var folders = []folder{
 			"sitelink",
 			"datapath manager",
 		}},
+	{path: "internal/backup", why: "a repository is written, read and pruned without a volume manager or a cluster",
+		floors: []string{
+			"store schedule imagefs",
+			"s3 repo",
+			"access",
+		}},
 	{path: "internal/guest", why: "machines and containers are described, run and moved without a cluster",
 		floors: []string{
 			"oci converge qmp nvram",
@@ -112,7 +118,7 @@ var folders = []folder{
 			"kit top",
 			"volumecmd guestcmd arbitercmd inspectcmd lockdiskcmd compat/tool",
 			"replicacmd fscmd servicecmd",
-			"sitecmd",
+			"sitecmd backupcmd",
 			"groupcmd",
 			"clustercmd",
 			"setupcmd upgradecmd topcmd compat/vcs compat/serviceguard compat/pacemaker compat/vxvm compat/cfs",

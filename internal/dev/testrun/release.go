@@ -120,6 +120,19 @@ func simulationSuites() []suite {
 			tests: broken("internal/dev/sim/files"),
 		},
 		{
+			name: "sim-backups", area: "volumes", about: "backups, pruning and verification at once",
+			tests: simulate(containing("internal/backup/repo", "Simulation")),
+		},
+		{
+			name: "broken-backups", area: "volumes", about: "the simulation finds a broken variant of each rule",
+			tests: broken("internal/backup/repo"),
+		},
+		{
+			name: "seaweedfs", area: "volumes", about: "backups in a real S3 server, which micromamba installs",
+			root: true, tests: &goTests{build: build{tags: "seaweedfs"},
+				picks: named("internal/backup/s3", "TestSeaweedFS"), limit: endless},
+		},
+		{
 			name: "explore", area: "code", about: "fresh seeds for all property tests",
 			root: true, needs: forSystem,
 			tests: &goTests{picks: drawsAtRandom, limit: endless,
