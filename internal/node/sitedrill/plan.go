@@ -51,6 +51,8 @@ type Plan struct {
 	Unready string
 	// Unplaceable says why the real group would get no node here. The copy needs none of what it lacks.
 	Unplaceable string
+	// Restored: the volumes are those of a backup, and not on the node's disks.
+	Restored bool
 
 	// The node that runs the drill adds the rest.
 
@@ -81,11 +83,20 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 	if here := planner.Globals(s, planner.Env{Seeded: true})[group]; here.Target == "" {
 		p.Unplaceable = here.Refusal
 	}
-	cfg := &v1.Configuration{Groups: []*v1.Group{{Name: group, SystemList: []string{node}}}}
+	if err := p.copyGroup(s, group); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// copyGroup sets the plan's configuration.
+func (p *Plan) copyGroup(s *statepb.State, group string) error {
+	g := s.GetGroups()[group]
+	cfg := &v1.Configuration{Groups: []*v1.Group{{Name: group, SystemList: []string{p.Node}}}}
 	for _, original := range g.GetResources() {
 		r, err := p.copyOf(original, s.GetTypes()[original.GetType()])
 		if err != nil {
-			return nil, err
+			return err
 		}
 		cfg.Groups[0].Resources = append(cfg.Groups[0].Resources, r)
 		if t := s.GetTypes()[r.GetType()]; !slices.Contains(cfg.Types, t) {
@@ -94,17 +105,17 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 	}
 	for _, r := range cfg.Groups[0].Resources {
 		if box := r.GetAttributes()["Inside"]; p.Stubs[box] != "" {
-			return nil, fmt.Errorf("its resource %s runs in %s, which a drill replaces: give it inSiteDrill: stub too",
+			return fmt.Errorf("its resource %s runs in %s, which a drill replaces: give it inSiteDrill: stub too",
 				r.GetName(), box)
 		}
 	}
 	if len(p.Stubs) == len(g.GetResources()) {
-		return nil, errors.New("none of its resources would run in a drill: " +
+		return errors.New("none of its resources would run in a drill: " +
 			"add one that does, such as a Mount, or remove an inSiteDrill: stub")
 	}
 	var err error
 	p.Config, err = proto.Marshal(cfg)
-	return p, err
+	return err
 }
 
 func (p *Plan) copyOf(r *v1.Resource, t *v1.ResourceType) (*v1.Resource, error) {

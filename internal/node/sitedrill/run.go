@@ -154,9 +154,11 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 	if p.Unplaceable != "" {
 		obstacles = append(obstacles, nodeStep(stepFailed, "a takeover would not start: %s", p.Unplaceable))
 	}
-	p.Cgroups = makeCgroups(p.Node)
+	p.Cgroups = makeCgroups(p.cgroupName(d.GetGroup()))
 	defer p.Cgroups.remove()
-	d.Steps = append(d.Steps, limitIO(p.Cgroups, p.Devices))
+	if !p.Restored {
+		d.Steps = append(d.Steps, limitIO(p.Cgroups, p.Devices))
+	}
 	out, err := runSandbox(ctx, p)
 	inside := &v1.SiteDrill{}
 	if err == nil {
@@ -187,7 +189,9 @@ func firstFailure(steps []*v1.DrillStep) error {
 // addNode finds out what the sandbox imitates of this node.
 func (p *Plan) addNode(ctx context.Context) (err error) {
 	p.Addresses, p.Links = append(p.Addresses, nodeAddresses()...), nodeLinks(p.Cards)
-	p.Listeners, err = listeners()
+	if !p.Restored { // there the service itself has its ports
+		p.Listeners, err = listeners()
+	}
 	if p.HasContainers && err == nil {
 		err = requireRunc()
 	}
