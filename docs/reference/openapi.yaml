@@ -476,6 +476,74 @@ components:
         - AUTO_START_POLICY_PRIORITY
         - AUTO_START_POLICY_LOAD
       type: string
+    BackupInfo:
+      properties:
+        damage:
+          description: 'Why it may not restore. Empty: nothing is known against it.'
+          type: string
+        id:
+          description: 24 hexadecimal digits.
+          type: string
+        name:
+          description: Of its series, for people.
+          type: string
+        read:
+          description: Bytes that it has read from the volumes, and added to the repository.
+          format: int64
+          type: string
+        sent:
+          format: int64
+          type: string
+        series:
+          description: The identity of its series.
+          type: string
+        service:
+          description: 'The service whose definition it has. Empty: none.'
+          type: string
+        stored:
+          description: By the store's clock.
+          format: date-time
+          type: string
+        taken:
+          description: The moment of its data, by the node's clock.
+          format: date-time
+          type: string
+        volumes:
+          items:
+            $ref: '#/components/schemas/BackupVolume'
+          type: array
+      type: object
+    BackupList:
+      properties:
+        backups:
+          description: By series, the oldest first.
+          items:
+            $ref: '#/components/schemas/BackupInfo'
+          type: array
+      type: object
+    BackupPruning:
+      properties:
+        bytes:
+          format: int64
+          type: string
+        deleted:
+          items:
+            $ref: '#/components/schemas/BackupInfo'
+          type: array
+        dryRun:
+          type: boolean
+        kept:
+          format: int64
+          type: string
+        locked:
+          description: Objects that a lock keeps for now.
+          format: int64
+          type: string
+        packs:
+          description: What was deleted.
+          format: int64
+          type: string
+      type: object
     BackupRequest:
       properties:
         authority:
@@ -490,6 +558,87 @@ components:
           type: string
         source:
           $ref: '#/components/schemas/Source'
+      type: object
+    BackupSchedule:
+      properties:
+        at:
+          description: 'The time of day, as HH:MM, and its zone. Empty: UTC.'
+          type: string
+        drill:
+          type: string
+        drilled:
+          description: When a drill has last passed, and what it has found.
+          format: date-time
+          type: string
+        keep:
+          description: 'Empty: it does not prune.'
+          type: string
+        name:
+          description: A service, or the first of its volumes.
+          type: string
+        newest:
+          description: 'The moment of the newest backup against which nothing is known. Unset: there is none.'
+          format: date-time
+          type: string
+        node:
+          description: 'The one that runs it. Empty: none, since its disk group is not imported.'
+          type: string
+        progress:
+          description: Of the work under way. Only its node knows it.
+          type: string
+        proven:
+          description: It has a good backup that is not too old, a drill has passed lately, and none has failed since.
+          type: boolean
+        repository:
+          type: string
+        timeZone:
+          type: string
+        troubles:
+          description: 'Empty: nothing is wrong.'
+          items:
+            type: string
+          type: array
+      type: object
+    BackupSchedules:
+      properties:
+        schedules:
+          items:
+            $ref: '#/components/schemas/BackupSchedule'
+          type: array
+      type: object
+    BackupVerification:
+      properties:
+        damaged:
+          items:
+            $ref: '#/components/schemas/BackupInfo'
+          type: array
+        faults:
+          description: One for each object that is bad or missing.
+          items:
+            type: string
+          type: array
+        packs:
+          description: Those of all backups, and those of them that were read.
+          format: int64
+          type: string
+        readBytes:
+          format: int64
+          type: string
+        readPacks:
+          format: int64
+          type: string
+      type: object
+    BackupVolume:
+      properties:
+        encrypted:
+          description: The original was.
+          type: boolean
+        name:
+          type: string
+        size:
+          description: Bytes.
+          format: int64
+          type: string
       type: object
     BandwidthWindow:
       description: BandwidthWindow is a time of each day with a limit of its own.

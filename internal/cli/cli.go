@@ -20,6 +20,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-ha/holdfast/internal/cli/backupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/vxvm"
@@ -69,7 +70,8 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 		[]*cobra.Command{
 			a.OperationCommand(), versionCommand(a), setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a),
 			guestcmd.Command(a), replicacmd.Command(a), fscmd.Command(a), sitecmd.Command(a),
-			servicecmd.Command(a), servicecmd.PoolCommand(a), vxvm.VxdmpadmCommand(a),
+			backupcmd.ExtendService(a, servicecmd.Command(a)), servicecmd.PoolCommand(a), vxvm.VxdmpadmCommand(a),
+			backupcmd.Command(a),
 		},
 		clustercmd.Commands(a),
 		groupcmd.Commands(a),

@@ -21,6 +21,7 @@ type danger struct {
 // dangers make a command ask on a terminal: C4. The first row that fits counts. Commands that show a plan first, or
 // need a flag such as --yes-destroy in any case, are not here.
 var dangers = []danger{
+	{"backup delete", "", "deletes backup $2 for good"},
 	{"dg destroy", "", "destroys disk group $1 with all its volumes"},
 	{"dg reclaim", "", "discards the free space of $1, so that no deleted volume can be brought back"},
 	{"dg remove-disk", "keep-name", "takes disk $2 out of $1, with the copies that are on it"},

@@ -14,7 +14,7 @@ var sections = []struct{ title, commands string }{
 	{"Configuration", "setup upgrade apply diff export config import user notifier compat"},
 	{"Service", "service group resource type package signal guest"},
 	{"Cluster", "cluster site node link quorum lockdisk fence"},
-	{"Storage", "pool disk dg volume plex volset fs snapshot replica path task inspect"},
+	{"Storage", "pool disk dg volume plex volset fs snapshot backup replica path task inspect"},
 	{"Daemon", "guard clusterd volumed vold iod arbiter"},
 }
 

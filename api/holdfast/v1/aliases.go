@@ -6,6 +6,13 @@ import "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 
 // Package messages describes these.
 type (
+	BackupInfo                    = messages.BackupInfo
+	BackupVolume                  = messages.BackupVolume
+	BackupList                    = messages.BackupList
+	BackupVerification            = messages.BackupVerification
+	BackupPruning                 = messages.BackupPruning
+	BackupSchedules               = messages.BackupSchedules
+	BackupSchedule                = messages.BackupSchedule
 	ChangeMountedFSRequest_Kind   = messages.ChangeMountedFSRequest_Kind
 	ListClusterFSRequest          = messages.ListClusterFSRequest
 	ListClusterFSResponse         = messages.ListClusterFSResponse
@@ -1276,6 +1283,7 @@ const (
 
 // Package messages describes these.
 var (
+	File_api_holdfast_v1_backups_proto        = messages.File_api_holdfast_v1_backups_proto
 	ChangeMountedFSRequest_Kind_name          = messages.ChangeMountedFSRequest_Kind_name
 	ChangeMountedFSRequest_Kind_value         = messages.ChangeMountedFSRequest_Kind_value
 	File_api_holdfast_v1_clusterfs_proto      = messages.File_api_holdfast_v1_clusterfs_proto

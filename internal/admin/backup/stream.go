@@ -1,5 +1,5 @@
-// Package backup copies what has changed between two snapshots into a stream or an image. Its sessions may lack a
-// Progress.
+// Package backup takes the backups of volumes and services, restores and drills them, and runs their schedules. It also
+// copies what has changed between two snapshots into a stream or an image; only those sessions may lack a Progress.
 package backup
 
 import (

@@ -54,6 +54,7 @@ func TestCommandsOnlyCall(t *testing.T) {
 
 // besideTheDaemons are the files that need the node's own machine, each with its command in docs/tasks/api.md.
 var besideTheDaemons = map[string]string{
+	"internal/cli/backupcmd/backup.go":      "backup",
 	"internal/cli/clustercmd/bundle.go":     "support-bundle",
 	"internal/cli/clustercmd/monitoring.go": "doctor",
 	"internal/cli/clustercmd/rotateall.go":  "cluster rotate-all",

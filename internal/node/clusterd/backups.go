@@ -1,0 +1,79 @@
+//go:build linux
+
+package clusterd
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
+)
+
+const (
+	// backupRetry is the pause after a turn, if its backup is still due.
+	backupRetry = 30 * time.Minute
+	// backupNiceness lets the services go first.
+	backupNiceness = 15
+)
+
+// A backupTurn is an attempt with one set of settings, so that a corrected schedule is tried at once.
+type backupTurn struct{ volume, address, keyFile, credentialsFile string }
+
+// runBackups takes those that are due in the disk groups that this node has imported, one after the other. Each is a
+// process of its own, which keeps keys and buffers out of clusterd, and records its result itself.
+func (n *node) runBackups(ctx context.Context) {
+	ended := map[backupTurn]time.Time{}
+	for retry.Sleep(ctx, judgeEvery/2) == nil {
+		for _, v := range n.importedVolumes(ctx) {
+			s := schedule.Of(v.GetTags())
+			if s == nil || !s.IsDue(time.Now()) {
+				continue
+			}
+			turn := backupTurn{v.GetId(), s.Address, s.KeyFile, s.CredentialsFile}
+			if time.Since(ended[turn]) < backupRetry {
+				continue
+			}
+			name := v.GetGroup() + "/" + v.GetName()
+			if said, err := n.runBackup(ctx, name); err != nil {
+				n.log.Warn("a backup has failed", "volume", name, "error", err, "said", said)
+			}
+			ended[turn] = time.Now()
+			break // the other schedules may have changed meanwhile
+		}
+	}
+}
+
+func (n *node) importedVolumes(ctx context.Context) []*v1.VolumeInfo {
+	vold := n.voldClient()
+	defer vold.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, proofLimit)
+	defer cancel()
+	found, _ := api.ImportedStorage(ctx, vold, voldURL) // watchStorage reports a vold that is silent
+	return found.Volumes
+}
+
+func (n *node) runBackup(ctx context.Context, volume string) (said string, _ error) {
+	runtime.LockOSThread() // the signal comes when this thread ends
+	defer runtime.UnlockOSThread()
+	var out strings.Builder
+	socket := filepath.Join(n.o.RunDir, APISocket)
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", "backup", "run", "--quiet", "--api", socket, volume)
+	cmd.Args[0], cmd.Stderr = os.Args[0], &out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	if err := cmd.Start(); err != nil {
+		return "", err
+	}
+	_ = syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, backupNiceness) // it may have ended already
+	err := cmd.Wait()
+	return strings.TrimSpace(out.String()), err
+}
