@@ -67,6 +67,9 @@ demo-guest: build ## a virtual machine moves while its target and its node die; 
 demo-fs: build ## three nodes write to one directory through a power cut, a pause and killed daemons
 	./bin/holdfast lab demo-fs
 
+demo-backup: build ## PostgreSQL loses a table and its whole cluster, and comes back from a backup
+	./bin/holdfast lab demo-backup
+
 ##@ Tests
 
 test-changed: ## what the uncommitted changes and the last commit can affect; SINCE=COMMIT looks further back

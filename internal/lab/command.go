@@ -57,7 +57,7 @@ Those of files in own/NODE there are the local disks of that node.`,
 	root.AddCommand(c.up(), c.status(), c.down(), c.kill(), c.start(), c.cut(), c.heal(), c.pause(), c.resume(),
 		c.exec(), c.env(), c.logs(), c.demo(), c.demoFS(), c.demoWeb(), c.demoVolume(),
 		c.demoDay2(), c.demoReplica(), c.demoSites(), c.bench(), c.drill())
-	root.AddCommand(c.demoContainer(), c.demoGuest(), relayFS())
+	root.AddCommand(c.demoContainer(), c.demoGuest(), c.demoBackup(), relayFS())
 	root.AddCommand(c.console()...)
 	root.AddCommand(
 		&cobra.Command{Use: initCommand + " SPEC", Hidden: true, Args: cobra.ExactArgs(1),

@@ -37,6 +37,7 @@ var manual = []struct {
 		[]string{"tasks/volumes", "tasks/resize", "tasks/snapshots#bitmaps"}},
 	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
 	{"encryption", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/encrypt"}},
+	{"backup-data", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/backup-data"}},
 	{"undo", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/backup#undo"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/replace-disk#size"}},

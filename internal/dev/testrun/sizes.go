@@ -106,6 +106,7 @@ var importsAll = []string{"internal/cli", "internal/dev/corpus", "internal/node/
 // racedTrees hold data or decide safety. make test-system applies the race detector there, and make test-release also
 // everywhere else: it makes a test several times slower.
 var racedTrees = []string{
+	"internal/backup/s3",
 	"internal/base",
 	"internal/cluster",
 	"internal/clusterfs",
@@ -196,6 +197,7 @@ var longLabs = map[string]string{
 	"TestEncryptedClusterFS":   "the same",
 	"TestServicesShareThePool": "TestServiceForItsWholeLife, and the tests of internal/volume/pool",
 
+	"TestBackupDemo":         "TestBackupsOfAService",
 	"TestFSDemo":             "TestClusterFSKeepsItsParts and TestClusterFSCommands",
 	"TestReplicaDemo":        "TestManualOnSites, and the tests of internal/node/vold",
 	"TestConsole":            "TestBrowser of internal/node/console",
