@@ -46,7 +46,8 @@ func (d *backupDemo) show(ctx context.Context) error {
 	const disks = "--disk n1:$PWD/d1 --disk n2:$PWD/d2 --yes"
 	return steps(ctx,
 		d.title("A cluster of three nodes runs PostgreSQL"), d.bring,
-		d.typed("n1", "holdfast service create postgresql shop --size 256M --address 10.77.1.150/24 --dir /run/shop "+disks),
+		d.typed("n1", "holdfast service create postgresql shop --size 256M --address 10.77.1.150/24 "+
+			"--dir /run/shop "+disks),
 		d.typed("n3", "holdfast service show shop --password | sed -n 's/^Login: *//p' >login"),
 		d.typed("n3", "sql 'CREATE TABLE orders AS SELECT generate_series(1, 100000) AS n'"),
 		d.title("One command gives it backups. The first is taken and drilled at once"),

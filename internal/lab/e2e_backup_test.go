@@ -44,14 +44,22 @@ func TestBackupsOfVolumes(t *testing.T) {
 		backup restore repo --configuration`, "kind: Cluster")
 
 	t.Log("a mount shows an old backup beside the live file system, and leaves nothing behind")
-	says(`holdfast backup mount repo $(cat monday) view --volume db --key-file key >mounted 2>&1 & await 'test -s mounted'
-		cat mounted view/note; cmp big view/big; if touch view/new; then exit 1; fi; kill $!; wait $!; rm mounted
+	says(`holdfast backup mount repo $(cat monday) view --volume db --key-file key >mounted 2>&1 &
+		await 'test -s mounted'; cat mounted view/note; cmp big view/big
+		if touch view/new; then exit 1; fi; kill $!; wait $!; rm mounted
 		holdfast backup mount repo view --image --volume db --key-file key >mounted 2>&1 & await 'test -s mounted'
 		cmp view/db db.img; kill $!; wait $!; ! grep -e holdfast-backup -e /view /proc/mounts`, "monday-marker")
 
 	t.Log("the bitmap of a refreshed snapshot is not trusted")
 	says(`echo wednesday >live/note; sync; holdfast snapshot refresh $(cat kept); backup create repo data/db data/log
 		backup restore repo --volume db --to-file w.img; debugfs -R 'cat note' w.img`, "wednesday")
+
+	t.Log("a repository that is full or read-only keeps its backups")
+	says(`mkdir small; mount -t tmpfs -o size=4m none small; backup init small; backup create small data/log`)
+	refuses("backup create small data/db", "is full")
+	says(`mount -o remount,ro small`)
+	refuses("backup create small data/log", "is read-only")
+	says(`backup verify small; backup restore small --to-file log.img; umount small`, "0 faults")
 
 	t.Log("damage is found, leaves no half restore, and does not spread")
 	says(`truncate -s -1 $(ls -S repo/packs/*/* | head -n 1)`)
@@ -62,6 +70,18 @@ func TestBackupsOfVolumes(t *testing.T) {
 		backup restore repo --volume db --to-file new.img; debugfs -R 'dump big big2' new.img; cmp big big2`,
 		"deleted 3 backups", "0 faults")
 	refuses("backup delete repo $(backup list repo | awk 'NR == 2 { print $1 }')", "last good backup")
+}
+
+func TestBackupOfAClusterFS(t *testing.T) {
+	s := newFSSite(t)
+	backup := "cd " + t.TempDir() + "; backup=" + s.rec.Binary + "' backup'; "
+	s.sh("n2", "echo not-synced >note")
+	s.sh("n1", backup+"$backup init repo --key-file key; mkdir view")
+	for _, node := range []string{"n1", "n2", "n3"} {
+		s.sh(node, backup+"$backup create repo data/home --key-file key 2>said || grep 'serves the disk' said")
+	}
+	s.sh("n3", backup+`$backup mount repo view --key-file key >mounted 2>&1 &
+		until test -s mounted; do sleep 0.2; done; cat mounted; grep not-synced view/note && kill $! && wait $!`)
 }
 
 // TestBackupsOfAService moves one to another node, and restores it at another cluster.
@@ -81,7 +101,8 @@ func TestBackupsOfAService(t *testing.T) {
 	t.Log("the schedule and the bitmap move with the service; a missed turn is made up for")
 	says("n3", `$(cat login) -c 'INSERT INTO orders VALUES (1001)'; holdfast group switch shop --to n2; mv key away`)
 	says("n2", `holdfast volume set shop/data --tag backup.good=2020-01-01T00:00:00Z
-		await 'holdfast condition list | grep backup-failed'; holdfast condition list; holdfast backup status`,
+		await 'holdfast condition list | grep backup-failed'; await 'holdfast condition list | grep "n1: it lacks"'
+		holdfast condition list; holdfast backup status`,
 		"shop has no recent backup", "key of the backups can't be read", "has no proof")
 	says("n2", `mv away key; holdfast service set shop --drill-days 0; holdfast backup run shop -o json >made; cat made
 		test $(sed -n 's/.*"read": "\?\([0-9]*\).*/\1/p' made) -lt 20000000
@@ -97,9 +118,11 @@ func TestBackupsOfAService(t *testing.T) {
 	t.Log("a new cluster gets the service back, also after an interruption")
 	fresh := newServiceLab(t)
 	restore := backupShell + "cp " + r.home + "/key " + r.home + `/login .; truncate -s 1G d1 d2
-		restore="holdfast backup restore ` + r.home + `/good --key-file key --service --disk n2:$PWD/d2 --disk n1:$PWD/d1 -y"
+		restore="holdfast backup restore ` + r.home + `/good --key-file key --service -y"
+		restore="$restore --disk n2:$PWD/d2 --disk n1:$PWD/d1"
 		`
-	fresh.says("n1", restore+`$restore --bandwidth 100k & await 'holdfast volume list | grep data.restoring'; kill -9 $!`)
+	fresh.says("n1", restore+`$restore --bandwidth 100k &
+		await 'holdfast volume list | grep data.restoring'; kill -9 $!`)
 	fresh.refuses("n1", "holdfast service create postgresql shop --disk n1:$PWD/d1 --disk n2:$PWD/d2 -y "+
 		"--address 10.77.1.150/24", "no recipe has made")
 	fresh.says("n1", restore+"$restore; holdfast service show shop", "shop runs on", "nightly")

@@ -110,9 +110,11 @@ func (c Chosen) Image(volume string) (*repo.Image, error) {
 	}
 	switch {
 	case len(names) == 0:
-		return nil, failure.Usage("backup %s has only a configuration", c.ShortID()).Then("restore it with --configuration")
+		return nil, failure.Usage("backup %s has only a configuration", c.ShortID()).
+			Then("restore it with --configuration")
 	case volume == "" && len(names) > 1:
-		return nil, failure.Usage("backup %s has the volumes %s: name one with --volume", c.ShortID(), human.List(names))
+		return nil, failure.Usage("backup %s has the volumes %s: name one with --volume", c.ShortID(),
+			human.List(names))
 	case volume == "":
 		volume = names[0]
 	}

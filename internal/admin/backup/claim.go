@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
 )
 
-// A claim keeps a second backup of the same volumes from deleting the snapshots of the first. Its file has the progress.
+// A claim keeps a second backup of the same volumes from deleting the first one's snapshots. Its file has the progress.
 type claim struct {
 	admin.Progress
 	file *os.File

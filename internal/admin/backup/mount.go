@@ -14,7 +14,8 @@ import (
 // served images can be read until the process ends: an unmount still needs them after an interruption.
 func served(ctx context.Context, images ...*repo.Image) (all []imagefs.Image) {
 	for _, image := range images {
-		all = append(all, imagefs.Image{Name: image.Name, Size: image.Size, Data: image.Reader(context.WithoutCancel(ctx))})
+		all = append(all,
+			imagefs.Image{Name: image.Name, Size: image.Size, Data: image.Reader(context.WithoutCancel(ctx))})
 	}
 	return all
 }
@@ -43,7 +44,8 @@ func Mount(ctx context.Context, image *repo.Image, dir string, asFile bool, read
 		return err
 	}
 	if err := files.Mount(image.Name, dir); err != nil {
-		return failure.WithNext(errors.Join(err, files.Close()), "if the volume has partitions or no file system, use --image")
+		return failure.WithNext(errors.Join(err, files.Close()),
+			"if the volume has partitions or no file system, use --image")
 	}
 	ready()
 	<-ctx.Done()

@@ -76,7 +76,8 @@ func (s *ServiceRestore) Run(ctx context.Context) (*v1.ChangeServiceRequest, err
 func (s *ServiceRestore) completeRequest(ctx context.Context) error {
 	documents, lenient := s.Chosen.Manifest.Documents, protojson.UnmarshalOptions{DiscardUnknown: true}
 	if s.Chosen.Service == "" {
-		return failure.Usage("backup %s has no service", s.Chosen.ShortID()).Then("restore it with --to-volume or --to-file")
+		return failure.Usage("backup %s has no service", s.Chosen.ShortID()).
+			Then("restore it with --to-volume or --to-file")
 	}
 	err := errors.Join(lenient.Unmarshal(documents[serviceDocument], &s.definition),
 		lenient.Unmarshal(documents[originalDocument], &s.original))
@@ -110,11 +111,12 @@ func (s *ServiceRestore) resume(ctx context.Context) (hasData bool, _ error) {
 	switch {
 	case err != nil:
 		return false, err
-	case named.Find(exported.GetConfiguration().GetGroups(), name) != nil:
-		return false, failure.Conflict("there is a service or group %s already, and a restore overwrites nothing", name).
-			Then("fetch files with holdfast backup mount, or first run holdfast service delete " + name + " --erase")
 	case data.GetTags()[tagRestored] == s.Chosen.ID && data.GetTags()[tagUnstarted] != "":
 		return true, nil
+	case named.Find(exported.GetConfiguration().GetGroups(), name) != nil:
+		return false, failure.Conflict("there is a service or group %s already, and a restore overwrites nothing",
+			name).
+			Then("fetch files with holdfast backup mount, or first run holdfast service delete " + name + " --erase")
 	case data.GetTags()[recipe.TagFill] != "":
 		return false, failure.Conflict("the cluster has kept data of %s, and a restore overwrites nothing", name).
 			Then("if nobody needs them, run holdfast service delete " + name + " --erase")

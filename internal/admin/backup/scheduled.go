@@ -26,13 +26,15 @@ const (
 )
 
 func placeOf(s *schedule.Schedule) access.Place {
-	return access.Place{Address: s.Address, KeyFile: s.KeyFile, CredentialsFile: s.CredentialsFile, Bandwidth: s.Bandwidth}
+	return access.Place{Address: s.Address, KeyFile: s.KeyFile, CredentialsFile: s.CredentialsFile,
+		Bandwidth: s.Bandwidth}
 }
 
 func (n Node) tag(ctx context.Context, s *subject, tags map[string]string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyLimit)
 	defer cancel()
-	return operation.Tell(ctx, n.Volumes, &v1.SetVolumeRequest{Volume: s.group + "/" + s.volumes[0].GetName(), Tags: tags})
+	return operation.Tell(ctx, n.Volumes,
+		&v1.SetVolumeRequest{Volume: s.group + "/" + s.volumes[0].GetName(), Tags: tags})
 }
 
 // ScheduleOf returns that of a service or of volumes, or nil.
@@ -44,7 +46,7 @@ func (n Node) ScheduleOf(ctx context.Context, names []string) (*schedule.Schedul
 	return schedule.Of(s.volumes[0].GetTags()), nil
 }
 
-// SetSchedule needs a repository that this node can open. The results so far stay if the schedule only changes its times.
+// SetSchedule needs a repository that this node can open. The results stay unless repository or volumes change.
 func (n Node) SetSchedule(ctx context.Context, wanted schedule.Schedule) error {
 	s, err := findSubject(ctx, n.Session, wanted.Subjects)
 	if err != nil {
@@ -98,7 +100,8 @@ func (n Node) findScheduled(ctx context.Context, name string) (*subject, *schedu
 	}
 	plan := schedule.Of(s.volumes[0].GetTags())
 	if plan == nil {
-		return nil, nil, failure.Conflict("%s has no schedule of backups", name).Then("holdfast backup status lists all")
+		return nil, nil, failure.Conflict("%s has no schedule of backups", name).
+			Then("holdfast backup status lists all")
 	}
 	return s, plan, nil
 }
@@ -207,7 +210,8 @@ func (u *scheduledRun) prune(ctx context.Context) error {
 	}
 	keep, err := repo.ParseKeep(u.plan.Keep)
 	if err == nil {
-		_, err = u.repository.Prune(ctx, repo.Pruning{Keep: keep, Series: []string{u.series()}, MinAge: repo.DefaultMinAge})
+		_, err = u.repository.Prune(ctx,
+			repo.Pruning{Keep: keep, Series: []string{u.series()}, MinAge: repo.DefaultMinAge})
 	}
 	if err != nil {
 		return fmt.Errorf("the backup is complete, but pruning has failed: %w", err)

@@ -128,8 +128,9 @@ func sharedGroup(ctx context.Context, a admin.Session, group string) (_ *v1.Shar
 func requireMaster(ctx context.Context, a admin.Session, group string) error {
 	g, self, err := sharedGroup(ctx, a, group)
 	if master := g.GetMaster(); err == nil && master != "" && master != self {
-		return &failure.Error{Code: errcode.Conflict, Message: fmt.Sprintf("%s serves the disk group %s", master, group),
-			Next: "run this command there"}
+		return &failure.Error{Code: errcode.Conflict,
+			Message: fmt.Sprintf("%s serves the disk group %s", master, group),
+			Next:    "run this command there"}
 	}
 	return err
 }

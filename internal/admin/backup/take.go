@@ -123,9 +123,10 @@ func (t *taking) findSound(ctx context.Context, identity string) (content, error
 	i := slices.IndexFunc(own, func(c content) bool { return c.identity() == identity })
 	switch {
 	case i < 0:
-		return content{}, failure.Conflict("the backup's snapshot has been deleted or refreshed").Then("repeat the backup")
+		return content{}, failure.Conflict("the backup's snapshot has been deleted or refreshed").
+			Then("repeat the backup")
 	case !own[i].isSound():
-		return content{}, failure.Conflict("snapshot %s/%s is %s, and a backup needs one that is ready and read-only: %s",
+		return content{}, failure.Conflict("snapshot %s/%s is %s, and must be ready and read-only: %s",
 			t.group, own[i].GetName(), own[i].GetState(), own[i].GetReason()).Then("see holdfast volume list")
 	}
 	return own[i], nil

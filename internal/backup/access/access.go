@@ -57,13 +57,14 @@ func parseAddress(text string) (address, error) {
 
 func parseBucket(text string) (address, error) {
 	bucket, prefix, _ := strings.Cut(text, "/")
-	if strings.ContainsAny(text, "@?") || !regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`).MatchString(bucket) {
-		return address{}, failure.Usage("s3:// needs the name of a bucket: 3 to 63 small letters, digits, dots and hyphens").
+	form := regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+	if strings.ContainsAny(text, "@?") || !form.MatchString(bucket) {
+		return address{}, failure.Usage("the name of a bucket has 3 to 63 small letters, digits, dots and hyphens").
 			Then("the store's own address and the credentials belong in the file with the credentials")
 	}
 	prefix = strings.Trim(prefix, "/")
 	if prefix != "" && (path.Clean("/"+prefix) != "/"+prefix || len(prefix) > 512) {
-		return address{}, failure.Usage("the prefix in a bucket has at most 512 bytes, and no part that is empty or dots")
+		return address{}, failure.Usage("a prefix has at most 512 bytes, and no part that is empty or dots")
 	}
 	return address{bucket: bucket, prefix: prefix}, nil
 }
@@ -156,7 +157,8 @@ func (p Place) Init(ctx context.Context, lockDays int) (madeKey bool, _ error) {
 	}
 	if !p.IsBucket() {
 		if err := makeDir(p.Address); err != nil {
-			return madeKey, failure.Usage("%v", err).Then("name a directory in one that exists, and that you may write to")
+			return madeKey, failure.Usage("%v", err).
+				Then("name a directory in one that exists, and that you may write to")
 		}
 	}
 	_, err = repo.Init(ctx, s, key, lockDays, repo.Options{})

@@ -150,7 +150,8 @@ func parseCredentials(text string) (o s3.Options, _ error) {
 		case *field != "":
 			return o, fmt.Errorf("line %d sets a value for the second time", l.number)
 		case strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r >= unicode.MaxASCII }):
-			return o, fmt.Errorf("the value in line %d has a blank, a typographic quote or another stray character", l.number)
+			return o, fmt.Errorf("the value in line %d has a blank, a typographic quote or another stray character",
+				l.number)
 		}
 		*field = value
 	}

@@ -183,7 +183,9 @@ func (u *run) addVolume(ctx context.Context, m *Manifest, s *Source) error {
 	return nil
 }
 
-func (u *run) buildVolume(ctx context.Context, s *Source, oldRoot ref, old table, diff Diff) (_ ref, _ table, err error) {
+func (u *run) buildVolume(
+	ctx context.Context, s *Source, oldRoot ref, old table, diff Diff,
+) (_ ref, _ table, err error) {
 	b := &builder{run: u, source: s, old: old, changes: everything(s.Size)}
 	changed := s.Size
 	if diff != nil {
@@ -224,8 +226,9 @@ func (u *run) extendLocks(ctx context.Context, m *Manifest) error {
 	if m.LockedUntil = u.lockEnd; !newPacksLast {
 		m.LockedUntil = needed.Add(r.packLock() - r.lock())
 	}
+	lanes := make([]struct{}, r.options.Lanes)
 	for _, t := range m.tables {
-		err := spread(ctx, make([]struct{}, r.options.Lanes), len(t), func(ctx context.Context, _ struct{}, i int) error {
+		err := spread(ctx, lanes, len(t), func(ctx context.Context, _ struct{}, i int) error {
 			if newPacksLast && t[i].run() == u.id {
 				return nil
 			}

@@ -17,7 +17,7 @@ func TestBrokenVariants(t *testing.T) {
 		{"packs are not looked for", "backup.go", presentStep, ""},
 		{"the two checks change places", "backup.go", unmarkedStep + presentStep, presentStep + unmarkedStep},
 		{"manifests are read once", "prune.go", "m *Manifest) { p.spare(m) })", "m *Manifest) {})"},
-		{"a mark goes before its packs", "prune.go", "return !gone[name] })", "return false })"},
+		{"a mark goes before its packs", "prune.go", "return !gone[name] }", "return false }"},
 		{"any unfinished backup goes", "prune.go", "newest.Number > m.Number", "newest.Number > 0"},
 		{"a pack keeps its name", "packwriter.go", "w.pack.try++", "w.pack.try = 1"},
 		{"a pack is dropped early", "build.go", "p.used -= freed; p.used > 0", "p.used -= freed; freed == 0"},

@@ -71,7 +71,8 @@ func (r *Repository) Prune(ctx context.Context, q Pruning) (Pruned, error) {
 		}
 		return p.Pruned, nil
 	}
-	for _, step := range []func(context.Context) error{p.deleteBackups, p.deletePacks, p.deleteNotes, p.deleteLeftovers} {
+	steps := []func(context.Context) error{p.deleteBackups, p.deletePacks, p.deleteNotes, p.deleteLeftovers}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return p.Pruned, err
 		}
@@ -266,8 +267,9 @@ func (p *pruner) deleteNotes(ctx context.Context) error {
 			delete(gone, name)
 		}
 	})
+	remains := func(name packName) bool { return !gone[name] }
 	for _, n := range notes {
-		matters := n.unreadable != nil || slices.ContainsFunc(n.Packs, func(name packName) bool { return !gone[name] }) ||
+		matters := n.unreadable != nil || slices.ContainsFunc(n.Packs, remains) ||
 			slices.ContainsFunc(n.Backups, func(id string) bool { return backups[id] })
 		if err == nil && !matters {
 			_, err = p.delete(ctx, n.object.Name)
@@ -305,7 +307,8 @@ func (r *Repository) Delete(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if manifests[id].Name == "" && !slices.ContainsFunc(records, func(o store.Object) bool { return idOf(o.Name) == id }) {
+	hasRecord := slices.ContainsFunc(records, func(o store.Object) bool { return idOf(o.Name) == id })
+	if manifests[id].Name == "" && !hasRecord {
 		return failure.NotThere("backup", id, nil)
 	}
 	if err := r.deleteBackup(ctx, id); err != nil {

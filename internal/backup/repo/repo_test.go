@@ -178,7 +178,8 @@ func TestPruningNeedsEveryManifest(t *testing.T) {
 	must(0, r.Delete(ctx, made[1].ID))
 	before, q.DryRun = len(s.objects), true
 	planned := must(r.Prune(ctx, q))
-	if q.DryRun = false; len(s.objects) != before || planned.Packs != 4 || must(r.Prune(ctx, q)).Bytes != planned.Bytes {
+	q.DryRun = false
+	if len(s.objects) != before || planned.Packs != 4 || must(r.Prune(ctx, q)).Bytes != planned.Bytes {
 		t.Fatalf("the dry run has said %+v", planned)
 	}
 }
@@ -214,7 +215,8 @@ func TestRetention(t *testing.T) {
 		gone := must(ParseKeep(keep)).expired(series, cutoff)
 		var ids []string
 		for _, b := range series {
-			if !slices.ContainsFunc(gone, func(g Backup) bool { return g.ID == b.ID }) && !strings.HasPrefix(b.ID, "junk") {
+			isGone := slices.ContainsFunc(gone, func(g Backup) bool { return g.ID == b.ID })
+			if !isGone && !strings.HasPrefix(b.ID, "junk") {
 				ids = append(ids, b.ID)
 			}
 		}

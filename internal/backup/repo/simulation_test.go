@@ -196,7 +196,8 @@ func (w *world) backUp(r *Repository) {
 	if w.chance(10) { // a wrong clock
 		taken = taken.AddDate(w.rand.IntN(21)-10, 0, 0)
 	}
-	b, err := r.Backup(w.t.Context(), Request{Summary: Summary{Series: "shop", Taken: taken}, Sources: []Source{source}})
+	b, err := r.Backup(w.t.Context(),
+		Request{Summary: Summary{Series: "shop", Taken: taken}, Sources: []Source{source}})
 	if err == nil {
 		w.seen["a backup"]++
 		w.newest = max(w.newest, b.Number)
@@ -342,7 +343,8 @@ func TestSimulation(t *testing.T) {
 			rotten: map[string]bool{}, volume: newDisk(1 << 40), snapshots: map[string]*disk{},
 			needs: map[string]map[string]bool{}, numbers: map[string]int64{}, seen: map[string]int{},
 		}
-		w.judge = newRepository(t, w.store, 0, Options{Lanes: 1, PackSize: 8 << 10, Random: rand.NewChaCha8([32]byte{})})
+		w.judge = newRepository(t, w.store, 0,
+			Options{Lanes: 1, PackSize: 8 << 10, Random: rand.NewChaCha8([32]byte{})})
 		w.storm(6000)
 		w.calm()
 		for what := range seen {

@@ -58,13 +58,14 @@ func (b *Bucket) cause(err error) error {
 	case status == 0:
 		return fmt.Errorf("%w: %s does not answer: %w", store.ErrTemporary, b.options.Endpoint.Host, err)
 	case code == "RequestTimeTooSkewed", status == http.StatusForbidden && dated && skew > mostSkew:
-		return fmt.Errorf("this machine's clock and the store's differ by %v: set the one that is wrong (%s)", skew, code)
+		return fmt.Errorf("this machine's clock and the store's differ by %v: set the one that is wrong (%s)", skew,
+			code)
 	case code == "InvalidAccessKeyId", code == "SignatureDoesNotMatch", code == "ExpiredToken", code == "InvalidToken":
 		return fmt.Errorf("the store does not accept the credentials: check their file (%s)", code)
 	case code == "NoSuchBucket":
 		return fmt.Errorf("%s has no bucket %s: create it there first", b.options.Endpoint.Host, b.options.Bucket)
 	case code == "AuthorizationHeaderMalformed", status == http.StatusMovedPermanently:
-		return fmt.Errorf("the bucket is in another region: correct region and endpoint_url in the credentials (%s)", code)
+		return fmt.Errorf("the bucket is in another region: correct region and endpoint_url (%s)", code)
 	case status == http.StatusInsufficientStorage, code == "QuotaExceeded", code == "XMinioAdminBucketQuotaExceeded":
 		return fmt.Errorf("the repository is full: make room there, or prune it (%s)", code)
 	case status == http.StatusForbidden:

@@ -41,7 +41,8 @@ type site struct {
 
 func newSite(t *testing.T, endpoint, bucket string, lockDays int) *site {
 	s := &site{T: t, key: must(repo.ParseKey(must(repo.NewKey()))), volume: make([]byte, 1<<20), options: Options{
-		Endpoint: must(url.Parse(endpoint)), Bucket: bucket, Prefix: "a shop", KeyID: s3fake.KeyID, Secret: s3fake.Secret,
+		Endpoint: must(url.Parse(endpoint)), Bucket: bucket, Prefix: "a shop",
+		KeyID: s3fake.KeyID, Secret: s3fake.Secret,
 	}}
 	must(repo.Init(t.Context(), s.bucket(), s.key, lockDays, repo.Options{}))
 	return s
@@ -51,13 +52,15 @@ func (s *site) bucket() *Bucket { return must(Open(s.Context(), s.options)) }
 
 func (s *site) open(asOf time.Time) *repo.Repository {
 	noPause := func(context.Context, time.Duration) error { return nil }
-	return must(repo.Open(s.Context(), s.bucket(), s.key, repo.Options{PackSize: 128 << 10, Sleep: noPause, AsOf: asOf}))
+	return must(repo.Open(s.Context(), s.bucket(), s.key,
+		repo.Options{PackSize: 128 << 10, Sleep: noPause, AsOf: asOf}))
 }
 
 // backUp after a change of so many bytes.
 func (s *site) backUp(r *repo.Repository, changed int) (repo.Backup, error) {
 	must(rand.NewChaCha8([32]byte{s.volume[0], s.volume[1], 1}).Read(s.volume[:changed]))
-	source := repo.Source{Volume: repo.Volume{Name: "data", Size: int64(len(s.volume))}, Data: bytes.NewReader(s.volume)}
+	source := repo.Source{Volume: repo.Volume{Name: "data", Size: int64(len(s.volume))},
+		Data: bytes.NewReader(s.volume)}
 	return r.Backup(s.Context(), repo.Request{Sources: []repo.Source{source}})
 }
 

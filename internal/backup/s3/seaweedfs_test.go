@@ -47,7 +47,8 @@ func startSeaweedFS(t *testing.T) string {
 	args := strings.Fields(`server -dir . -ip 127.0.0.1 -ip.bind 127.0.0.1 -master.volumeSizeLimitMB 64 -volume.max 100
 		-master.telemetry=false -s3 -s3.config users.json -s3.port.iceberg 0`)
 	for i, part := range []string{"master", "volume", "filer", "s3"} {
-		args = append(args, fmt.Sprintf("-%s.port=%d", part, ports[i]), fmt.Sprintf("-%s.port.grpc=%d", part, ports[4+i]))
+		args = append(args, fmt.Sprintf("-%s.port=%d", part, ports[i]),
+			fmt.Sprintf("-%s.port.grpc=%d", part, ports[4+i]))
 	}
 	server := exec.CommandContext(t.Context(), program, args...)
 	log := must(os.Create(filepath.Join(dir, "log")))

@@ -83,6 +83,14 @@ func (s *Schedule) Tags() map[string]string {
 	}
 }
 
+// Files returns those that a node needs to run it.
+func (s *Schedule) Files() []string {
+	if strings.HasPrefix(s.Address, "s3://") {
+		return []string{s.KeyFile, s.CredentialsFile}
+	}
+	return []string{s.KeyFile}
+}
+
 // Stamp is a time as a tag has it.
 func Stamp(t time.Time) string {
 	if t.IsZero() {

@@ -54,7 +54,8 @@ func TestTags(t *testing.T) {
 }
 
 func FuzzParseAt(f *testing.F) {
-	for text, want := range map[string]string{"2:00": "02:00", "2 PM": "14:00", "23:59:00": "23:59", "24:00": "", "2": ""} {
+	cases := map[string]string{"2:00": "02:00", "2 PM": "14:00", "23:59:00": "23:59", "24:00": "", "2": ""}
+	for text, want := range cases {
 		if got, _ := ParseAt(text); got != want {
 			f.Errorf("%q reads as %q", text, got)
 		}

@@ -18,7 +18,8 @@ import (
 
 // Command is holdfast backup.
 func Command(a *kit.App) *cobra.Command {
-	return kit.Grouped(&cobra.Command{Use: "backup", Short: "Back up data to a directory or a bucket, and restore them"},
+	return kit.Grouped(&cobra.Command{Use: "backup",
+		Short: "Back up data to a directory or a bucket, and restore them"},
 		initCommand(a), createCommand(a), listCommand(a), verifyCommand(a), restoreCommand(a), mountCommand(a),
 		pruneCommand(a), deleteCommand(a), scheduleCommand(a), statusCommand(a), runCommand(a), drillCommand(a))
 }
@@ -36,7 +37,8 @@ func (w *way) fileFlags(c *cobra.Command) {
 }
 
 func (w *way) bandwidthFlag(c *cobra.Command) {
-	c.Flags().Var((*kit.BandwidthValue)(&w.Bandwidth), "bandwidth", "the most that it transfers, such as 200Mbit or 25M")
+	c.Flags().Var((*kit.BandwidthValue)(&w.Bandwidth), "bandwidth",
+		"the most that it transfers, such as 200Mbit or 25M")
 }
 
 func (w *way) asOfFlag(c *cobra.Command) {

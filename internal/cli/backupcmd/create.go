@@ -43,7 +43,8 @@ credentials. The bucket must have Object Lock.`,
 func initialize(ctx context.Context, a *kit.App, p access.Place, lockDays int) error {
 	madeKey, err := p.Init(ctx, lockDays)
 	if madeKey {
-		fmt.Fprintf(a.Err, "made the key %s. Keep a copy outside the cluster: without it, nobody can restore\n", p.KeyFile)
+		fmt.Fprintf(a.Err, "made the key %s. Keep a copy outside the cluster: without it, nobody can restore\n",
+			p.KeyFile)
 	}
 	return err
 }
@@ -53,13 +54,15 @@ func createCommand(a *kit.App) *cobra.Command {
 	var options backup.TakeOptions
 	var configuration bool
 	c := &cobra.Command{
-		Use: "create REPOSITORY [SERVICE | GROUP/VOLUME...]", Short: "Take a backup now", Args: kit.Args(1, math.MaxInt),
+		Use: "create REPOSITORY [SERVICE | GROUP/VOLUME...]", Short: "Take a backup now",
+		Args: kit.Args(1, math.MaxInt),
 		Long: `Take a backup of a service, or of volumes of one disk group at one moment. A cluster
 file system goes by its volume. Each backup also has the cluster's configuration.
 
 Run it on the node that serves the disk group. It keeps one snapshot of each volume,
 so that the next backup reads only what has changed.`,
-		Example: "  holdfast backup create /mnt/backups data/db data/log\n  holdfast backup create s3://backups/shop shop",
+		Example: "  holdfast backup create /mnt/backups data/db data/log\n" +
+			"  holdfast backup create s3://backups/shop shop",
 	}
 	w.bandwidthFlag(c)
 	c.Flags().BoolVar(&options.NoFreeze, "no-freeze", false, "run no hooks, and freeze no file system")

@@ -60,8 +60,9 @@ func writeTable(w io.Writer, all []repo.Backup) {
 			size += v.Size
 		}
 		state := human.Either(b.IsGood(), "complete", "damaged: "+b.Damage)
-		rows = append(rows, []string{b.ShortID(), printable.Line(b.Name), printable.Line(b.Series[:min(6, len(b.Series))]),
-			clock(b.Taken), kit.Size(size), kit.Size(b.Sent), printable.Line(state)})
+		rows = append(rows,
+			[]string{b.ShortID(), printable.Line(b.Name), printable.Line(b.Series[:min(6, len(b.Series))]),
+				clock(b.Taken), kit.Size(size), kit.Size(b.Sent), printable.Line(state)})
 	}
 	kit.Table(w, rows...)
 }

@@ -102,7 +102,8 @@ func deleteCommand(a *kit.App) *cobra.Command {
 		case err != nil: // no list shows an unfinished backup, but pruning may have named it
 			b.ID = strings.ToLower(args[0])
 		case !force && isLastGood(all, b):
-			return failure.Conflict("%s is the last good backup of %s", b.ShortID(), b.Name).Then("add --force to delete it")
+			return failure.Conflict("%s is the last good backup of %s", b.ShortID(), b.Name).
+				Then("add --force to delete it")
 		}
 		if err := r.Delete(ctx, b.ID); err != nil {
 			return err

@@ -149,7 +149,7 @@ func (s *restore) restoreService(ctx context.Context, c backup.Chosen) error {
 		if q.GetOriginal() != nil {
 			return servicecmd.Create(ctx, &quiet, cluster, q, s.Agreed())
 		}
-		return servicecmd.Create(ctx, s.App, cluster, q, true) // the first step had its questions
+		return servicecmd.Create(ctx, s.App, cluster, q, s.Agreed())
 	}
 	change, err := procedure.Run(ctx)
 	if err != nil {

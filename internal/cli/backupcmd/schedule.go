@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,7 +71,7 @@ func (s *settings) merged(c *cobra.Command, old *schedule.Schedule) (wanted sche
 		return wanted, kit.Usage("--drill-days takes a number from 0 to %d", mostDrillDays)
 	}
 	var keep repo.Keep
-	if c.Flags().Changed("keep") && s.keep != off {
+	if c.Flags().Changed("keep") && !strings.EqualFold(s.keep, off) {
 		if keep, err = repo.ParseKeep(s.keep); err != nil {
 			return wanted, err
 		}
@@ -99,7 +100,7 @@ func (s *settings) apply(a *kit.App, c *cobra.Command, subjects []string) error 
 	if err != nil {
 		return err
 	}
-	if s.Address == off {
+	if strings.EqualFold(s.Address, off) {
 		if err := n.EndSchedule(ctx, slices.Min(subjects)); err != nil {
 			return err
 		}
@@ -116,8 +117,10 @@ func (s *settings) apply(a *kit.App, c *cobra.Command, subjects []string) error 
 	if err != nil {
 		return err
 	}
-	if err := s.initializeIfNew(ctx, a); err != nil {
-		return err
+	if old == nil || old.Address != wanted.Address { // else a missing repository is a mount that is away
+		if err := s.initializeIfNew(ctx, a); err != nil {
+			return err
+		}
 	}
 	wanted.Subjects = slices.Sorted(slices.Values(subjects))
 	if err := n.SetSchedule(ctx, wanted); err != nil {
@@ -128,7 +131,7 @@ func (s *settings) apply(a *kit.App, c *cobra.Command, subjects []string) error 
 		needed = s.CredentialsFile
 	}
 	fmt.Fprintf(a.Err, "each node that may take over needs %s and %s, too\n", s.KeyFile, needed)
-	return a.Did(subjects[0], fmt.Sprintf("%s is backed up to %s daily at %s %s; holdfast backup status shows how it goes",
+	return a.Did(subjects[0], fmt.Sprintf("%s is backed up to %s daily at %s %s; see holdfast backup status",
 		subjects[0], s.Address, wanted.At, cmp.Or(wanted.TimeZone, "UTC")))
 }
 

@@ -115,7 +115,8 @@ func runCommand(a *kit.App) *cobra.Command {
 
 func drillCommand(a *kit.App) *cobra.Command {
 	return a.WithOutput(&cobra.Command{
-		Use: "drill SERVICE | GROUP/VOLUME", Short: "Prove that the newest backup can be restored", Args: kit.Args(1, 1),
+		Use: "drill SERVICE | GROUP/VOLUME", Short: "Prove that the newest backup can be restored", Args: kit.Args(1,
+			1),
 		Long: `Read all of a schedule's newest backup. Then start the service on it in a sandbox, and
 run its checks. The real service goes on. Run it on the node that serves the disk group.`,
 		RunE: func(c *cobra.Command, args []string) error {

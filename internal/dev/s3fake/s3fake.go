@@ -181,7 +181,8 @@ func retention(w http.ResponseWriter, v *version, body []byte) {
 
 func (s *Server) list(w http.ResponseWriter, q *http.Request) {
 	query := q.URL.Query()
-	afterKey, afterID := cmp.Or(query.Get("key-marker"), query.Get("continuation-token")), query.Get("version-id-marker")
+	afterKey, afterID := cmp.Or(query.Get("key-marker"),
+		query.Get("continuation-token")), query.Get("version-id-marker")
 	var page []*version
 	passed := false
 	for _, v := range s.versions {
@@ -209,7 +210,8 @@ func (s *Server) list(w http.ResponseWriter, q *http.Request) {
 		if v.isMarker {
 			tag = "DeleteMarker"
 		}
-		fmt.Fprintf(w, "<%s><Key>%s</Key><VersionId>%s</VersionId><Size>%d</Size><LastModified>%s</LastModified></%[1]s>",
+		fmt.Fprintf(w,
+			"<%s><Key>%s</Key><VersionId>%s</VersionId><Size>%d</Size><LastModified>%s</LastModified></%[1]s>",
 			tag, v.key, v.id, len(v.data), v.stored.Format(time.RFC3339Nano))
 	}
 	fmt.Fprintf(w, "</%s>", root)

@@ -14,8 +14,10 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 const (
@@ -76,4 +78,36 @@ func (n *node) runBackup(ctx context.Context, volume string) (said string, _ err
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, backupNiceness) // it may have ended already
 	err := cmd.Wait()
 	return strings.TrimSpace(out.String()), err
+}
+
+// watchBackupFiles finds out before a failover that this node could not go on with a schedule.
+func (n *node) watchBackupFiles(ctx context.Context) {
+	vold := n.voldClient()
+	defer vold.CloseIdleConnections()
+	for retry.Sleep(ctx, judgeEvery) == nil {
+		limited, cancel := context.WithTimeout(ctx, proofLimit)
+		shared, err := apiclient.NewDiskGroupService(vold, voldURL).ShowCluster(limited, &v1.ShowVolumeClusterRequest{})
+		if cancel(); err == nil { // else what was known stays
+			trouble := missingBackupFile(shared, n.id.Node)
+			n.post(func() { n.setTrouble(health.BackupFileMissing, trouble) })
+		}
+	}
+}
+
+// missingBackupFile looks at the schedules of the volumes of which a node has a copy. Empty: it lacks none.
+func missingBackupFile(shared *v1.ShowVolumeClusterResponse, node string) string {
+	for _, g := range shared.GetGroups() {
+		for _, v := range g.GetVolumes() {
+			s := schedule.Of(v.GetTags())
+			if _, hasCopy := v.GetCopies()[node]; s == nil || !hasCopy {
+				continue
+			}
+			for _, file := range s.Files() {
+				if _, err := os.Stat(file); err != nil {
+					return "it lacks " + file + ", so it can't back up " + strings.Join(s.Subjects, " ")
+				}
+			}
+		}
+	}
+	return ""
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
 )
 
+// BackupFileMissing is the code of a node that could not go on with a schedule of backups.
+const BackupFileMissing = "backup-file-missing"
+
 const backupStatus = "see holdfast backup status; holdfast backup run {name} tries again now"
 
 var (
@@ -20,6 +23,9 @@ var (
 	backupUnproven = define(kind{code: "backup-unproven", level: warns, topic: TopicStorage,
 		text: "no drill proves that {name} can be restored", detail: "{: why}",
 		advice: "see holdfast backup status; holdfast backup drill {name} tries again now"})
+	_ = define(kind{code: BackupFileMissing, level: warns, text: asReported,
+		advice: "copy that file from another node to {node}",
+		about:  "A node has a copy of a volume, and lacks the key or the credentials for its backups."})
 )
 
 func (j *judge) backups(v *v1.VolumeInfo) {

@@ -24,7 +24,8 @@ func TestBackupConditions(t *testing.T) {
 	} {
 		s := schedule.Schedule{Subjects: []string{"shop"}, Address: "/b", DrillDays: 1, Good: start, Drilled: start,
 			Failure: c.failure, DrillFailure: c.drillFailure}
-		volume := &v1.VolumeInfo{Group: "shop", Name: "data", State: v1.VolumeState_VOLUME_STATE_HEALTHY, Tags: s.Tags()}
+		volume := &v1.VolumeInfo{Group: "shop", Name: "data", State: v1.VolumeState_VOLUME_STATE_HEALTHY,
+			Tags: s.Tags()}
 		var got []string
 		for _, found := range (Storage{Volumes: []*v1.VolumeInfo{volume}}).Raw(start.AddDate(0, 0, c.days)) {
 			got = append(got, found.GetCode())
