@@ -156,7 +156,7 @@ func (p Place) Init(ctx context.Context, lockDays int) (madeKey bool, _ error) {
 		return madeKey, err
 	}
 	if !p.IsBucket() {
-		if err := makeDir(p.Address); err != nil {
+		if err := makeDir(p.Address, 0o700); err != nil {
 			return madeKey, failure.Usage("%v", err).
 				Then("name a directory in one that exists, and that you may write to")
 		}
@@ -165,8 +165,8 @@ func (p Place) Init(ctx context.Context, lockDays int) (madeKey bool, _ error) {
 	return madeKey, err
 }
 
-func makeDir(dir string) error {
-	if err := os.Mkdir(dir, 0o700); err != nil {
+func makeDir(dir string, mode fs.FileMode) error {
+	if err := os.Mkdir(dir, mode); err != nil {
 		if errors.Is(err, fs.ErrExist) {
 			return nil
 		}

@@ -96,7 +96,7 @@ func writeNewKey(file string) error {
 	if err != nil {
 		return err
 	}
-	if err := makeDir(filepath.Dir(file)); err != nil {
+	if err := makeDir(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)

@@ -31,6 +31,7 @@ type way struct {
 }
 
 func (w *way) fileFlags(c *cobra.Command) {
+	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	c.Flags().StringVar(&w.KeyFile, "key-file", access.DefaultKeyFile, "the file with the repository's key")
 	c.Flags().StringVar(&w.CredentialsFile, "credentials-file", access.DefaultCredentialsFile,
 		"the file with a bucket's endpoint and credentials")

@@ -55,6 +55,7 @@ After an interruption, the same command goes on.
 	f.StringArrayVar(&s.creation.Disks, "disk", nil, "with --service: a disk, as NODE:PATH; repeat it for each")
 	f.StringArrayVar(&s.creation.Erase, "erase", nil, "with --service: a disk that may be erased although it has data")
 	f.StringSliceVar(&s.creation.Nodes, "node", nil, "with --service: a node that may run it")
+	kit.Must(c.RegisterFlagCompletionFunc("node", a.Complete(kit.NodeNames)))
 	f.StringVar(&s.creation.Address, "address", "", "with --service: its address (default: as the original)")
 	f.BoolVar(&s.creation.NoFirewall, "no-firewall", false, "with --service: neither open nor check its ports")
 	w.withRepository(c, func(ctx context.Context, r *repo.Repository, args []string) error {

@@ -154,6 +154,7 @@ as they are. The command makes the repository and its key if there are none.`,
 		Example: "  holdfast backup schedule data/home --to s3://backups/home --at 02:00 --keep 7d,4w,12m",
 		RunE:    func(c *cobra.Command, args []string) error { return s.apply(a, c, args) },
 	}
+	c.ValidArgsFunction = a.CompleteVolumes(kit.VolumeNames)
 	s.addFlags(c, "to")
 	return a.WithOutput(c)
 }

@@ -93,7 +93,8 @@ func runCommand(a *kit.App) *cobra.Command {
 	var quiet bool
 	c := &cobra.Command{
 		Use: "run SERVICE | GROUP/VOLUME", Short: "Take a turn of a schedule now", Args: kit.Args(1, 1),
-		Long: "Verify, back up, prune and drill as the schedule does. Run it on the node that serves the disk group.",
+		ValidArgsFunction: a.Complete(kit.GroupNames),
+		Long:              "Verify, back up, prune and drill as the schedule does. Run it on the node that serves the disk group.",
 		RunE: func(c *cobra.Command, args []string) error {
 			n, _, err := onNode(a)
 			if err != nil {
@@ -117,6 +118,7 @@ func drillCommand(a *kit.App) *cobra.Command {
 	return a.WithOutput(&cobra.Command{
 		Use: "drill SERVICE | GROUP/VOLUME", Short: "Prove that the newest backup can be restored", Args: kit.Args(1,
 			1),
+		ValidArgsFunction: a.Complete(kit.GroupNames),
 		Long: `Read all of a schedule's newest backup. Then start the service on it in a sandbox, and
 run its checks. The real service goes on. Run it on the node that serves the disk group.`,
 		RunE: func(c *cobra.Command, args []string) error {

@@ -11,7 +11,7 @@ import (
 )
 
 // testTags are all the build tags of tests. They only add files.
-const testTags = "vm,machines,long,actions,speed"
+const testTags = "vm,machines,long,actions,speed,seaweedfs"
 
 const installDir = "internal/dev/installtest"
 
