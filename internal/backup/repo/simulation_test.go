@@ -30,6 +30,8 @@ type world struct {
 	// judge looks at the store without any fault.
 	judge *Repository
 	step  int
+	// faultless: no request fails, and the test says who runs.
+	faultless bool
 	// late are the failed requests that will still take effect.
 	late []func()
 	// rots: packs may go bad. rotten has those that have.
@@ -51,7 +53,7 @@ func (w *world) unsafe(format string, args ...any) {
 	w.t.Fatalf("UNSAFE: seed %d, step %d: %s", w.seed, w.step, fmt.Sprintf(format, args...))
 }
 
-func (w *world) chance(percent int) bool { return w.rand.IntN(100) < percent }
+func (w *world) chance(percent int) bool { return !w.faultless && w.rand.IntN(100) < percent }
 
 // An actor is a process, and its way to the store.
 type actor struct {
@@ -88,7 +90,11 @@ func (a *actor) change(name string, apply func()) error {
 		apply()
 		w.check(name)
 	}
-	switch w.rand.IntN(40) {
+	fault := w.rand.IntN(40)
+	if w.faultless {
+		fault = -1
+	}
+	switch fault {
 	case 0:
 		w.late = append(w.late, checked)
 	case 1, 2:
