@@ -197,7 +197,8 @@ var longLabs = map[string]string{
 	"TestEncryptedClusterFS":   "the same",
 	"TestServicesShareThePool": "TestServiceForItsWholeLife, and the tests of internal/volume/pool",
 
-	"TestBackupDemo":         "TestBackupsOfAService",
+	"TestBackupDemo":         "TestBackupsOfVolumes",
+	"TestBackupsOfAService":  "TestBackupsOfVolumes, and the tests of internal/backup/schedule",
 	"TestFSDemo":             "TestClusterFSKeepsItsParts and TestClusterFSCommands",
 	"TestReplicaDemo":        "TestManualOnSites, and the tests of internal/node/vold",
 	"TestConsole":            "TestBrowser of internal/node/console",
