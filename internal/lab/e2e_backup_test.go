@@ -69,6 +69,21 @@ func TestBackupsOfVolumes(t *testing.T) {
 		backup prune repo --keep 1 --min-age 0s; backup verify repo; umount live
 		backup restore repo --volume db --to-file new.img; debugfs -R 'dump big big2' new.img; cmp big big2`,
 		"deleted 3 backups", "0 faults")
+	says(`backup list repo data/log`, "data/db+log")
+
+	t.Log("an encrypted volume comes back encrypted")
+	says(`holdfast dg upgrade data --level 4; holdfast volume create data/secret --size 8M --encrypt
+		yes patient-marker | head -c 8M >secret.img; cp secret.img $(holdfast volume attach data/secret); backup init safe
+		holdfast volume detach data/secret; backup create safe data/secret; backup restore safe --to-volume data/twin
+		cmp secret.img $(holdfast volume attach data/twin); ! grep -r -q patient-marker safe d1`, "no recovery key yet")
+	refuses("backup restore safe --to-file secret.copy", "add --plain")
+
+	t.Log("a schedule follows its volume's name, and its status asks the repository")
+	says(`backup schedule data/twin --to safe --at 02:00
+		await 'holdfast backup status | grep "twin can be restored"'
+		holdfast volume detach data/twin; holdfast volume set data/twin --name heir; holdfast volume create data/twin --size 8M
+		await 'holdfast backup run data/heir 2>/dev/null >ran'; cat ran`, "of data/heir is complete")
+	says(`rm -r safe/packs; ! backup verify safe; holdfast backup status`, "heir has no proof")
 	refuses("backup delete repo $(backup list repo | awk 'NR == 2 { print $1 }')", "last good backup")
 }
 
@@ -89,7 +104,8 @@ func TestBackupsOfAService(t *testing.T) {
 	t.Parallel()
 	r := newServiceLab(t)
 	says := func(node, script string, want ...string) { t.Helper(); r.says(node, backupShell+script, want...) }
-	says("n1", "truncate -s 1G d1 d2; "+shopDocument+"\nholdfast apply -f shop.yaml --yes")
+	says("n1", "truncate -s 1G d1 d2; "+shopDocument+"\nsed -i 's/size:/unlock: [cluster], size:/' shop.yaml\n"+
+		"holdfast apply -f shop.yaml --yes")
 	says("n3", shopLogin+`; $(cat login) -c 'CREATE TABLE orders AS SELECT generate_series(1, 1000) AS n'`)
 	r.refuses("n1", "holdfast service set shop --backup repo --key-file key --keep 7x", "7d,4w,12m")
 	r.refuses("n1", "holdfast service set shop --backup repo --key-file key --at 25:00", "no time of day")
@@ -126,6 +142,7 @@ func TestBackupsOfAService(t *testing.T) {
 	fresh.refuses("n1", "holdfast service create postgresql shop --disk n1:$PWD/d1 --disk n2:$PWD/d2 -y "+
 		"--address 10.77.1.150/24", "no recipe has made")
 	fresh.says("n1", restore+"$restore; holdfast service show shop", "shop runs on", "nightly")
+	fresh.says("n1", "holdfast volume key list", "shop/data")
 	fresh.says("n3", `$(cat login) -Atc 'SELECT count(*) FROM orders'`, "1001")
 }
 

@@ -21,6 +21,10 @@ type Chosen struct {
 	repo.Backup
 	Manifest   *repo.Manifest
 	repository *repo.Repository
+	// Plain: somebody accepts that the copies of encrypted volumes are not encrypted.
+	Plain bool
+	// Unlock has the ways to unlock those copies. Empty: those of the originals.
+	Unlock []string
 }
 
 // Choose takes a backup's identity, or the name of a series for its newest good one. Empty: the only name.
@@ -42,7 +46,7 @@ func Choose(ctx context.Context, a admin.Session, r *repo.Repository, which stri
 		}
 	}
 	m, err := r.Manifest(ctx, b)
-	return Chosen{b, m, r}, err
+	return Chosen{Backup: b, Manifest: m, repository: r}, err
 }
 
 func namesOf(all []repo.Backup) (names []string) {
@@ -76,12 +80,15 @@ func pick(all []repo.Backup, which string) (repo.Backup, error) {
 		return repo.Backup{}, failure.Usage("the repository has backups of %s: name one", human.ShortList(names, 8))
 	case which == "":
 		which = names[0]
-	case !slices.Contains(names, which):
+	case !slices.ContainsFunc(all, func(b repo.Backup) bool { return b.Holds(which) }):
 		return ByID(all, which)
 	}
 	var newest repo.Backup
-	for _, series := range SeriesNamed(all, which) { // a restored copy and a second site have their own
-		if b, found := repo.NewestGood(repo.OfSeries(all, series)); found && !b.Taken.Before(newest.Taken) {
+	holding := slices.DeleteFunc(slices.Clone(all), func(b repo.Backup) bool { return !b.Holds(which) })
+	isSameSeries := func(a, b repo.Backup) bool { return a.Series == b.Series }
+	// A restored copy, a second site and each set of volumes have their own series.
+	for _, one := range slices.CompactFunc(slices.Clone(holding), isSameSeries) {
+		if b, found := repo.NewestGood(repo.OfSeries(holding, one.Series)); found && !b.Taken.Before(newest.Taken) {
 			newest = b
 		}
 	}

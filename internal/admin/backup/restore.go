@@ -31,15 +31,17 @@ const (
 	tagRestored  = "backup.restored"
 )
 
-// CheckPlain refuses to write the data of an encrypted volume in the clear, unless somebody has agreed (K4).
-func (c Chosen) CheckPlain(agreed bool) error {
-	for _, v := range c.Volumes {
-		if v.Encrypted && !agreed {
-			return failure.Conflict("volume %s was encrypted, and its restored copy would not be", v.Name).
-				Then("add --plain to accept that")
-		}
+// encryptionOf the copy of a volume; nil: it gets none (K4). The copy has a new key.
+func (c Chosen) encryptionOf(v repo.Volume) *v1.NewEncryption {
+	if !v.Encrypted || c.Plain {
+		return nil
 	}
-	return nil
+	sectorSize, _ := strconv.ParseUint(v.Properties[propertySectorSize], 10, 32) // else as the disks have it
+	e := &v1.NewEncryption{Unlock: c.Unlock, SectorSize: uint32(sectorSize)}
+	if len(e.Unlock) == 0 {
+		e.Unlock = strings.Fields(v.Properties[propertyUnlock])
+	}
+	return e
 }
 
 // copy an image, and record the damage that it meets.
@@ -56,6 +58,10 @@ func (c Chosen) copy(ctx context.Context, a admin.Session, image *repo.Image, to
 
 // ToFile restores a volume to a new sparse file.
 func (c Chosen) ToFile(ctx context.Context, a admin.Session, image *repo.Image, path string) error {
+	if c.encryptionOf(image.Volume) != nil {
+		return failure.Conflict("volume %s was encrypted, and a file would not be", image.Name).
+			Then("add --plain to accept that, or restore it with --to-volume")
+	}
 	if _, err := os.Lstat(path); err == nil {
 		return failure.Conflict("%s exists, and a restore overwrites nothing", path).Then("name a new file")
 	}
@@ -120,7 +126,7 @@ func (n Node) toVolume(ctx context.Context, c Chosen, image *repo.Image, q *v1.C
 		}
 	}
 	q.Size, q.NoChecksums = image.Size, image.Properties[propertyNoChecksums] != ""
-	q.Tags = map[string]string{tagRestoring: c.ID}
+	q.Tags, q.Encryption = map[string]string{tagRestoring: c.ID}, c.encryptionOf(image.Volume)
 	n.Show("making the volume " + finish.Volume)
 	made, err := operation.Ask[v1.CreateVolumeResponse](ctx, n.Volumes, q)
 	if err != nil {
@@ -132,7 +138,12 @@ func (n Node) toVolume(ctx context.Context, c Chosen, image *repo.Image, q *v1.C
 		_ = n.purge(tidy, finish.Volume) // else the next restore does
 		return err
 	}
-	return operation.Tell(ctx, n.Volumes, finish)
+	if err := operation.Tell(ctx, n.Volumes, finish); err != nil || q.Encryption == nil {
+		return err
+	}
+	fmt.Fprintf(n.Err, "%s/%s has a new key, and no recovery key yet: run holdfast volume key recovery %[1]s/%[2]s\n",
+		q.Group, finish.GetNewName())
+	return nil
 }
 
 // fill leaves the holes out, since a new volume reads as zeroes.

@@ -93,6 +93,7 @@ func (s *ServiceRestore) completeRequest(ctx context.Context) error {
 	q.Name, q.Recipe, q.Dir, q.Parameters = d.GetName(), d.GetRecipe(), d.GetDir(), d.GetParameters()
 	q.Address = cmp.Or(q.Address, d.GetAddress())
 	q.Size = fmt.Sprint(s.Chosen.Volumes[0].Size)
+	q.Unlock = s.Chosen.encryptionOf(s.Chosen.Volumes[0]).GetUnlock()
 	if len(q.Disks) == 0 {
 		q.Copies = d.GetCopies()
 	}

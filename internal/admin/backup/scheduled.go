@@ -103,7 +103,25 @@ func (n Node) findScheduled(ctx context.Context, name string) (*subject, *schedu
 		return nil, nil, failure.Conflict("%s has no schedule of backups", name).
 			Then("holdfast backup status lists all")
 	}
+	followRename(plan, s.group+"/"+s.volumes[0].GetName())
 	return s, plan, nil
+}
+
+// followRename has the schedule of one volume mean the volume that has its tags, whatever that is called now.
+func followRename(plan *schedule.Schedule, tagged string) {
+	if len(plan.Subjects) == 1 && strings.Contains(plan.Subjects[0], "/") {
+		plan.Subjects = []string{tagged}
+	}
+}
+
+// subjectOf a schedule that has its tags on a volume. Its names may mean other volumes by now.
+func (n Node) subjectOf(ctx context.Context, plan *schedule.Schedule, tagged *subject) (*subject, error) {
+	s, err := findSubject(ctx, n.Session, plan.Subjects)
+	if err == nil && s.volumes[0].GetId() != tagged.volumes[0].GetId() {
+		err = failure.Conflict("the schedule of %s names %s, which are other volumes now", tagged.name(),
+			strings.Join(plan.Subjects, " ")).Then("end it, and set it anew with holdfast backup schedule")
+	}
+	return s, err
 }
 
 // A scheduledRun is one turn of a schedule.
@@ -121,7 +139,7 @@ func (n Node) withSchedule(ctx context.Context, name, tag string, do func(*sched
 		return err
 	}
 	u := &scheduledRun{plan: plan}
-	if u.subject, err = findSubject(ctx, n.Session, plan.Subjects); err != nil {
+	if u.subject, err = n.subjectOf(ctx, plan, tagged); err != nil {
 		return errors.Join(err, n.tag(ctx, tagged, map[string]string{tag: sentence(err)}))
 	}
 	var unlock func()
@@ -240,6 +258,30 @@ type Status struct {
 	Name string
 	// Node serves its disk group; empty: none does. Progress is only known there.
 	Node, Progress string
+	// Doubt says why the repository does not confirm the newest backup now.
+	Doubt string
+}
+
+// IsProven also needs the repository's word: a verification by hand leaves the schedule's results as they are.
+func (s Status) IsProven(now time.Time) bool { return s.Doubt == "" && s.Schedule.IsProven(now) }
+
+// doubt looks for the newest backup of a schedule in its repository.
+func doubt(ctx context.Context, plan *schedule.Schedule, s *subject) string {
+	const patience = 10 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	r, err := placeOf(plan).Open(ctx, repo.Options{})
+	var all []repo.Backup
+	if err == nil {
+		all, err = r.List(ctx)
+	}
+	if err != nil {
+		return "this node can't look into the repository: " + sentence(err)
+	}
+	if newest, _ := repo.NewestGood(repo.OfSeries(all, s.series())); newest.Taken.Before(plan.Good) {
+		return "the newest backup is damaged, or has gone: run holdfast backup run"
+	}
+	return ""
 }
 
 // Schedules returns those of the cluster's disk groups, and of this machine's own.
@@ -249,6 +291,7 @@ func (n Node) Schedules(ctx context.Context) (all []Status, _ error) {
 		if plan == nil {
 			return
 		}
+		followRename(plan, name)
 		if slices.Equal(plan.Subjects, []string{tags[recipe.TagService]}) {
 			name = plan.Subjects[0]
 		}
@@ -279,6 +322,7 @@ func (n Node) Schedules(ctx context.Context) (all []Status, _ error) {
 	for i, status := range all {
 		if s, err := findSubject(ctx, n.Session, status.Subjects); err == nil {
 			all[i].Progress = n.progressOf(s)
+			all[i].Doubt = doubt(ctx, status.Schedule, s)
 		}
 	}
 	return all, nil

@@ -134,10 +134,3 @@ func requireMaster(ctx context.Context, a admin.Session, group string) error {
 	}
 	return err
 }
-
-// isEncrypted goes by the field's name, so that it holds for each release of the API that has encrypted volumes.
-func isEncrypted(v *v1.VolumeInfo) bool {
-	m := v.ProtoReflect()
-	field := m.Descriptor().Fields().ByName("encryption")
-	return field != nil && m.Has(field)
-}

@@ -26,6 +26,8 @@ const tidyLimit = time.Minute
 const (
 	propertyMirrors     = "mirrors"
 	propertyNoChecksums = "no-checksums"
+	propertyUnlock      = "unlock"
+	propertySectorSize  = "sector-size"
 )
 
 // TakeOptions are those of one backup.
@@ -216,7 +218,12 @@ func (t *taking) send(ctx context.Context, documents map[string][]byte) (repo.Ba
 
 func describeVolume(v *v1.VolumeInfo, c content) repo.Volume {
 	described := repo.Volume{Name: v.GetName(), Size: c.volume.GetSize(), Snapshot: c.identity(),
-		Encrypted: isEncrypted(v), Properties: map[string]string{propertyMirrors: strconv.Itoa(mirrorsOf(v))}}
+		Properties: map[string]string{propertyMirrors: strconv.Itoa(mirrorsOf(v))}}
+	if e := v.GetEncryption(); e != nil {
+		described.Encrypted = true
+		described.Properties[propertyUnlock] = strings.Join(e.GetUnlock(), " ")
+		described.Properties[propertySectorSize] = fmt.Sprint(e.GetSectorSize())
+	}
 	if !v.GetChecksums() {
 		described.Properties[propertyNoChecksums] = "true"
 	}

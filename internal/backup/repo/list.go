@@ -27,6 +27,12 @@ type Backup struct {
 // IsGood says whether nothing is known against it.
 func (b Backup) IsGood() bool { return b.Damage == "" }
 
+// Holds says whether it has a service, or a volume that is named as GROUP/VOLUME: alone or among others.
+func (b Backup) Holds(name string) bool {
+	group, _, _ := strings.Cut(b.Name, "/")
+	return b.Name == name || slices.ContainsFunc(b.Volumes, func(v Volume) bool { return group+"/"+v.Name == name })
+}
+
 // ShortID is enough for people.
 func (b Backup) ShortID() string { return b.ID[:8] }
 

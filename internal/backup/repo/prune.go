@@ -80,7 +80,7 @@ func (r *Repository) Prune(ctx context.Context, q Pruning) (Pruned, error) {
 	return p.Pruned, nil
 }
 
-// plan changes nothing. It fails unless it can read every manifest.
+// plan deletes nothing. It fails unless it can read every manifest.
 func (p *pruner) plan(ctx context.Context, q Pruning) error {
 	all, err := p.List(ctx)
 	if err != nil {
@@ -96,9 +96,14 @@ func (p *pruner) plan(ctx context.Context, q Pruning) error {
 		}
 	}
 	for _, series := range slices.Sorted(maps.Keys(bySeries)) {
-		if q.Series == nil || slices.Contains(q.Series, series) {
-			p.Backups = append(p.Backups, q.Keep.expired(bySeries[series], p.cutoff)...)
+		if q.Series != nil && !slices.Contains(q.Series, series) {
+			continue
 		}
+		expired := q.Keep.expired(bySeries[series], p.cutoff)
+		if err := p.checkSuccessor(ctx, bySeries[series], expired, q.DryRun); err != nil {
+			return err
+		}
+		p.Backups = append(p.Backups, expired...)
 	}
 	for _, b := range p.Backups {
 		p.going[b.ID] = true
@@ -285,7 +290,11 @@ func (p *pruner) deleteLeftovers(ctx context.Context) error {
 		return err
 	}
 	old := turns[:max(0, len(turns)-1)]
-	err = p.store.List(ctx, store.Unfinished, func(o store.Object) { old = append(old, o) })
+	err = p.store.List(ctx, store.Unfinished, func(o store.Object) {
+		if store.IsUnfinished(o.Name) { // the directory may have had a folder of that name before
+			old = append(old, o)
+		}
+	})
 	for _, o := range old {
 		if err == nil && p.isOld(o) {
 			_, err = p.delete(ctx, o.Name)

@@ -339,3 +339,40 @@ func FuzzParsers(f *testing.F) {
 		}
 	})
 }
+
+// No verification has found the damage of the newer backup yet.
+func TestPruningReadsTheSuccessor(t *testing.T) {
+	ctx, s, d := t.Context(), newMemory(), newDisk(1<<20)
+	r := newRepository(t, s, 0, Options{})
+	d.fill(1, 0, 64<<10)
+	first, old := backUp(t, r, d, nil), d.clone()
+	before := s.names(packsFolder)
+	d.fill(2, 0, 16<<10)
+	backUp(t, r, d, old)
+	sound := maps.Clone(s.objects)
+	for _, name := range s.names(packsFolder) {
+		if slices.Contains(before, name) {
+			continue
+		}
+		s.objects = maps.Clone(sound)
+		flipped := bytes.Clone(sound[name].data)
+		flipped[len(flipped)-1] ^= 1
+		s.objects[name] = memoryObject{data: flipped}
+		_, err := r.Prune(ctx, Pruning{Keep: must(ParseKeep("1"))})
+		requireError(t, err, "nothing is deleted")
+		must(r.Prune(ctx, Pruning{Keep: must(ParseKeep("1"))}))
+		if err := restoresAs(ctx, r, first, "data", old); err != nil {
+			t.Fatalf("with damage in %s: %v", name, err)
+		}
+	}
+}
+
+func TestPruningLeavesOtherFiles(t *testing.T) {
+	s := newMemory()
+	r := newRepository(t, s, 0, Options{})
+	s.objects["unfinished/thesis.txt"], s.objects["unfinished/holdfast-1"] = memoryObject{}, memoryObject{}
+	must(r.Prune(t.Context(), Pruning{}))
+	if left := s.names(store.Unfinished); !slices.Equal(left, []string{"unfinished/thesis.txt"}) {
+		t.Errorf("left: %q", left)
+	}
+}

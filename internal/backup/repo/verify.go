@@ -20,6 +20,8 @@ type Verified struct {
 	Faults []string `json:"faults"`
 	// Damaged are the backups that need those.
 	Damaged []Backup `json:"damaged"`
+	// Unfinished counts the manifests without a record: their makers work or have died, or the records are lost.
+	Unfinished int `json:"unfinished"`
 	// Unrecorded says why the repository has not taken the result.
 	Unrecorded string `json:"unrecorded,omitempty"`
 }
@@ -77,7 +79,12 @@ func (v *verifier) findPacks(ctx context.Context) (err error) {
 	if v.backups, err = v.List(ctx); err != nil {
 		return err
 	}
+	unfinished, err := v.manifestsByID(ctx)
+	if err != nil {
+		return err
+	}
 	for _, b := range v.backups {
+		delete(unfinished, b.ID)
 		m, err := v.Manifest(ctx, b)
 		if isDamage(err) {
 			v.badBackups[b.ID] = err
@@ -96,7 +103,7 @@ func (v *verifier) findPacks(ctx context.Context) (err error) {
 		}
 		v.packs.sort()
 	}
-	v.Packs = len(v.packs)
+	v.Packs, v.Unfinished = len(v.packs), len(unfinished)
 	lacking, err := v.absent(ctx, v.packs)
 	for name := range lacking {
 		v.bad[name] = &DamageError{Object: name.String(), Cause: errors.New("it is missing, or has another size")}

@@ -20,6 +20,12 @@ import (
 // Unfinished is the folder of the files that a directory's Put has begun.
 const Unfinished = "unfinished"
 
+// unfinishedPrefix begins the names of those files.
+const unfinishedPrefix = "holdfast-"
+
+// IsUnfinished says whether an object is such a file.
+func IsUnfinished(name string) bool { return strings.HasPrefix(name, Unfinished+"/"+unfinishedPrefix) }
+
 // A Dir is a store in a directory, which must exist.
 type Dir struct {
 	Path  string
@@ -58,7 +64,7 @@ func (d Dir) begin() (*os.File, error) {
 	if err := d.makeFolder(Unfinished); err != nil {
 		return nil, err
 	}
-	return os.CreateTemp(filepath.Join(d.Path, Unfinished), "")
+	return os.CreateTemp(filepath.Join(d.Path, Unfinished), unfinishedPrefix)
 }
 
 // makeFolder syncs also if the folder is there: its maker may not have done that yet.
@@ -99,6 +105,9 @@ func (d Dir) Read(ctx context.Context, name string, offset int64, into []byte) (
 	}
 	defer f.Close()
 	n, err := f.ReadAt(into, offset)
+	if ended := d.Limit.wait(ctx, n); ended != nil {
+		return 0, ended
+	}
 	switch {
 	case err == io.EOF:
 		return n, nil

@@ -34,6 +34,14 @@ func (l *Limit) Reader(ctx context.Context, r io.Reader) io.Reader {
 	return &limited{ctx: ctx, limit: l, from: r}
 }
 
+// wait until so many more bytes may have passed.
+func (l *Limit) wait(ctx context.Context, bytes int) error {
+	if l == nil {
+		return nil
+	}
+	return retry.Sleep(ctx, l.charge(bytes))
+}
+
 // charge returns how long the bytes must wait.
 func (l *Limit) charge(bytes int) time.Duration {
 	const credit = 20 * time.Millisecond // sleeps end late
@@ -55,7 +63,7 @@ type limited struct {
 func (r *limited) Read(b []byte) (int, error) {
 	most := max(1, r.limit.perSecond/10) // a server gives up on a sender that is silent for long
 	n, err := r.from.Read(b[:min(int64(len(b)), most)])
-	if ended := retry.Sleep(r.ctx, r.limit.charge(n)); ended != nil {
+	if ended := r.limit.wait(r.ctx, n); ended != nil {
 		return 0, ended
 	}
 	return n, err

@@ -77,7 +77,7 @@ func listCommand(a *kit.App) *cobra.Command {
 			return err
 		}
 		if len(args) > 0 {
-			all = slices.DeleteFunc(all, func(b repo.Backup) bool { return b.Name != args[0] })
+			all = slices.DeleteFunc(all, func(b repo.Backup) bool { return !b.Holds(args[0]) })
 		}
 		return a.Show("backup-list/1", &v1.BackupList{Backups: describeAll(all)}, func(w io.Writer) {
 			if writeTable(w, all); len(all) == 0 {
@@ -119,6 +119,10 @@ It records what is damaged, and exits with status 1. The next backup sends that 
 func showVerified(a *kit.App, found repo.Verified) error {
 	if found.Unrecorded != "" {
 		fmt.Fprintln(a.Err, "warning: the result is not recorded:", found.Unrecorded)
+	}
+	if found.Unfinished > 0 {
+		fmt.Fprintf(a.Err, "warning: %s without a record in complete/, which no list shows: a backup is under way, "+
+			"was interrupted, or has lost that object\n", human.Count(found.Unfinished, "manifest"))
 	}
 	m := &v1.BackupVerification{Packs: int64(found.Packs), ReadPacks: int64(found.Read), ReadBytes: found.Bytes,
 		Faults: found.Faults, Damaged: describeAll(found.Damaged)}

@@ -22,6 +22,7 @@ type restore struct {
 	volume, toFile, toVolume      string
 	mirrors                       uint32
 	service, configuration, plain bool
+	unlock                        []string
 	creation                      v1.CreateServiceRequest
 }
 
@@ -50,6 +51,7 @@ After an interruption, the same command goes on.
 	f.StringVar(&s.toVolume, "to-volume", "", "restore a volume to this new one, GROUP/VOLUME")
 	f.Uint32Var(&s.mirrors, "mirrors", 0, "with --to-volume: its copies (default: as the original)")
 	f.BoolVar(&s.plain, "plain", false, "accept that the copy of an encrypted volume is not encrypted")
+	f.StringArrayVar(&s.unlock, "unlock", nil, "a way to unlock the copy of an encrypted volume (default: as the original)")
 	f.BoolVar(&s.configuration, "configuration", false, "print the cluster's configuration")
 	f.BoolVar(&s.service, "service", false, "restore the whole service, and start it")
 	f.StringArrayVar(&s.creation.Disks, "disk", nil, "with --service: a disk, as NODE:PATH; repeat it for each")
@@ -92,6 +94,9 @@ func checkGoal(c *cobra.Command) error {
 			return kit.Usage("--%s needs --%s", needs[0], needs[1])
 		}
 	}
+	if isSet("unlock") && isSet("plain") {
+		return kit.Usage("use --unlock or --plain, not both")
+	}
 	if isSet("volume") && (isSet("service") || isSet("configuration")) {
 		return kit.Usage("--volume needs --to-volume or --to-file")
 	}
@@ -106,9 +111,7 @@ func (s *restore) run(ctx context.Context, c backup.Chosen) error {
 		}
 		return err
 	}
-	if err := c.CheckPlain(s.plain); err != nil {
-		return err
-	}
+	c.Plain, c.Unlock = s.plain, s.unlock
 	if s.service {
 		fmt.Fprintf(s.Err, "restoring %s as it was at %s, from backup %s\n", c.Name, clock(c.Taken), c.ShortID())
 		return s.restoreService(ctx, c)

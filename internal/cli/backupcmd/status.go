@@ -59,6 +59,7 @@ func troubles(s backup.Status, now time.Time) (all []string) {
 	add(s.Node == "", "no node serves its disk group, so it gets no backup")
 	add(s.IsOld(now), "it has no recent backup")
 	add(s.Failure != "", s.Failure)
+	add(s.Doubt != "", s.Doubt)
 	add(s.DrillFailure != "", "the last drill has failed: "+s.DrillFailure)
 	add(s.DrillFailure == "" && s.DrillIsOld(now), "no drill has run lately")
 	return all
