@@ -5,26 +5,55 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
-// A disk keeps its identity. One that another group has used does not have the destroyed group's data any more.
+// The records of a destroyed group still name a disk that another group has taken.
 func TestReusedDiskStaysOutOfItsFormerGroup(t *testing.T) {
-	h := newHost(t)
-	h.groupOf("gone", false, "a", "b", "c")
-	h.groupOf("other", false, "d")
-	h.filled("gone", "v", "a", "b")
-	id := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "gone"}).Group.Id
-	do(h, h.groups.Destroy, &v1.DestroyDiskGroupRequest{Name: "gone", Force: true})
-	do(h, h.groups.AddDisk, &v1.AddDiskRequest{Group: "other", Disks: []string{"b=" + filepath.Join(h.dir, "b")}})
-	do(h, h.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "other", Disk: "b"})
+	for _, freedAgain := range []bool{false, true} {
+		h := newHost(t)
+		h.groupOf("gone", false, "a", "b", "c")
+		h.groupOf("other", false, "d")
+		h.filled("gone", "v", "a", "b")
+		id := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "gone"}).Group.Id
+		do(h, h.groups.Destroy, &v1.DestroyDiskGroupRequest{Name: "gone", Force: true})
+		do(h, h.groups.AddDisk, &v1.AddDiskRequest{Group: "other", Disks: []string{"y=" + filepath.Join(h.dir, "b")}})
+		if freedAgain {
+			do(h, h.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "other", Disk: "y"})
+		} else {
+			h.filled("other", "w", "y")
+		}
 
-	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: id})
-	shown := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "gone"})
-	if !strings.Contains(shown.String(), "has been in another group since") {
-		t.Errorf("the disk is used: %v", shown)
+		do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: id})
+		h.intact("gone/v")
+		if state := h.volume("gone/v").State; state != v1.VolumeState_VOLUME_STATE_DEGRADED {
+			t.Errorf("freed again: %v; the mirror without its disk is %v", freedAgain, state)
+		}
+		do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "gone"})
+		if !freedAgain {
+			h.intact("other/w")
+		}
 	}
-	h.intact("gone/v")
+}
+
+// A disk that has moved to another group and back looks as if it had never left.
+func TestRestoreRefusesDiskThatWasAway(t *testing.T) {
+	h := newHost(t)
+	h.groupOf("data", false, "a", "b")
+	h.groupOf("other", false, "c")
+	h.filled("data", "v", "b")
+	before := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "data"}).Group.Generation
+	do(h, h.moves.Transfer, moveTo("data", "other", "v"))
+	do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "other/v", Purge: true})
+	do(h, h.moves.Transfer, moveTo("other", "data", "b"))
+	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})
+	restore := &v1.ImportDiskGroupRequest{Group: "data", Restore: before}
+	_, err := h.groups.Import(t.Context(), connect.NewRequest(restore))
+	if err == nil || !strings.Contains(err.Error(), "has left the group and joined it again") {
+		t.Errorf("the restore: %v", err)
+	}
 }
 
 // The servers of free disks remember the epochs of their former groups.

@@ -23,7 +23,9 @@ func (s groupService) rollBack(found *diskgroup.Finding, generation uint64, forc
 		return nil, err
 	}
 	newest := old
-	for _, c := range s.Tools.Saved(found.Group) {
+	between := slices.DeleteFunc(s.Tools.Saved(found.Group),
+		func(c *recordpb.Group) bool { return c.Generation <= old.Generation })
+	for _, c := range between {
 		if c.Generation > newest.Generation {
 			newest = c
 		}
@@ -31,7 +33,7 @@ func (s groupService) rollBack(found *diskgroup.Finding, generation uint64, forc
 	if found.Config != nil && found.Config.Generation >= newest.Generation {
 		newest = found.Config.Group
 	}
-	return markOutdated(old, newest, force)
+	return markOutdated(old, newest, force, between...)
 }
 
 // saved configuration of a group, as this machine has kept it.
@@ -52,7 +54,8 @@ func (s groupService) saved(group ondisk.ID, generation uint64) (*recordpb.Group
 
 // markOutdated calls volumes of older records torn if they would read other data than they had. Only snapshots get the
 // mark without force. A replicated volume never does: its log and its other sites would not know.
-func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, error) {
+// The configurations in between may be given too.
+func markOutdated(old, newest *recordpb.Group, force bool, between ...*recordpb.Group) (*recordpb.Group, error) {
 	if v := changedInReplica(old, newest); v != nil {
 		return nil, refused("generation %d is too old for volume %s, which is part of a replica and has changed "+
 			"since: choose a later one", old.Generation, v.Name)
@@ -64,6 +67,9 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 			v.Torn = v.Torn || now.GetSnapshot().GetMoment() != v.Snapshot.Moment || now.GetTorn()
 		}
 		why := whyOutdated(v, now)
+		if why == "" && now == nil && usesReturnedDisk(v, newest, between) {
+			why = "is on a disk that has left the group and joined it again"
+		}
 		switch {
 		case why == "":
 		case !force:
@@ -74,6 +80,18 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 		}
 	}
 	return old, nil
+}
+
+// usesReturnedDisk says whether a disk of a volume has left the group and come back, as with two moves between groups.
+// Its header then no longer shows that another group has written to it.
+func usesReturnedDisk(v *recordpb.Volume, newest *recordpb.Group, between []*recordpb.Group) bool {
+	for _, d := range newest.Disks {
+		lacksIt := func(c *recordpb.Group) bool { return records.DiskByID(c, d.Id) == nil }
+		if layout.UsesDisk(v, d.Id) && slices.ContainsFunc(between, lacksIt) {
+			return true
+		}
+	}
+	return false
 }
 
 // changedInReplica returns a replicated volume or a log whose record differs in two configurations, or nil.
