@@ -28,8 +28,17 @@ func TestReusedDiskStaysOutOfItsFormerGroup(t *testing.T) {
 
 		do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: id})
 		h.intact("gone/v")
+		shown := do(h, h.groups.Show, &v1.ShowDiskGroupRequest{Name: "gone"})
+		if freedAgain && !strings.Contains(shown.String(), "has been in another group since") {
+			t.Errorf("the disk is used: %v", shown)
+		}
 		if state := h.volume("gone/v").State; state != v1.VolumeState_VOLUME_STATE_DEGRADED {
 			t.Errorf("freed again: %v; the mirror without its disk is %v", freedAgain, state)
+		}
+		for _, d := range do(h, h.disks.List, &v1.ListDisksRequest{}).Disks {
+			if !freedAgain && d.Group == "gone" && d.Name == "b" && d.State != v1.DiskState_DISK_STATE_MISSING {
+				t.Errorf("the list shows the other group's disk: %v", d)
+			}
 		}
 		do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "gone"})
 		if !freedAgain {

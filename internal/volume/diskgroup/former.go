@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// Old records may name a disk that is free, and its server keeps the last epoch. So a free disk says which group has
-// had it last, and under which epoch.
+// A disk keeps its identity from group to group, and its server keeps the last epoch. So a free disk says which group
+// has had it last, and under which epoch.
 
 // free a header from its group.
 func free(h *recordpb.DiskHeader) {

@@ -106,7 +106,7 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 		g.Quiet(ctx)
 		cancel()
 	}
-	if err := g.m.iod.closeDisks(ctx, removedDisks(c.Old, c.Next)); err != nil {
+	if err := g.m.iod.closeDisks(ctx, g.m.ownDisks(c.Next, removedDisks(c.Old, c.Next))); err != nil {
 		g.m.Log.Warn("the data path still has disks that are out of the group", "group", c.Next.Name, "error", err)
 	}
 	if g.present(ctx) != nil {

@@ -50,7 +50,7 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 		free := layout.Free(c)
 		for _, d := range c.Disks {
 			i := slices.IndexFunc(list, func(x *v1.DiskInfo) bool { return x.Id == ondisk.IDOf(d.Id).String() })
-			if i < 0 {
+			if i < 0 || m.usedByOther(c, d.Id) {
 				list = append(list, &v1.DiskInfo{
 					Id: ondisk.IDOf(d.Id).String(), Size: d.Size, BlockSize: d.BlockSize,
 					State: v1.DiskState_DISK_STATE_MISSING, Fault: "was " + d.LastPath,

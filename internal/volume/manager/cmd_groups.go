@@ -148,9 +148,6 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 		return nil, err
 	}
 	members, err := s.newDiskRecords(ctx, config, nil, q.Disks, q.Init)
-	if err == nil {
-		err = s.renewReusedDisks(ctx, ondisk.ID{}, members)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// admitNewDisks prepares a group and the disks that are about to join it. It returns the group, which has been
-// imported anew if other nodes' disks come from groups with higher epochs. The caller has m.admin.
+// admitNewDisks prepares a shared group for disks that are about to join it. It returns the group, which has been
+// imported anew if the disks' former groups had higher epochs. The caller has m.admin.
 func (g *group) admitNewDisks(ctx context.Context, disks []*recordpb.Disk, why records.Cause) (*group, error) {
 	m := g.m
-	if err := m.renewReusedDisks(ctx, g.ID(), disks); err != nil || !g.Shared() {
-		return g, err
+	if !g.Shared() {
+		return g, nil
 	}
 	if err := m.cluster.shareOwnDisks(ctx, disks); err != nil || rehearsal.Active(ctx) {
 		return g, err

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
-	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -164,9 +163,6 @@ func (c *cluster) shareNamedDisks(ctx context.Context, g *recordpb.Group, m prot
 		}
 		defer c.m.Lock(&c.m.admin)()
 		members, err := c.m.newDiskRecords(ctx, g, nil, []string{path}, init)
-		if err == nil {
-			err = c.m.renewReusedDisks(ctx, ondisk.IDOf(g.Id), members)
-		}
 		if err == nil {
 			members[0], err = c.m.fitToReplace(ctx, members[0], replaced)
 		}

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -202,7 +203,7 @@ func (g *group) giveWay(why error) {
 
 // cutOff ends all that iod has of a group, and block devices of it that a former iod has left.
 func (m *Manager) cutOff(ctx context.Context, config *recordpb.Group) error {
-	if err := m.iod.revoke(ctx, disksOf(config)); err != nil {
+	if err := m.iod.revoke(ctx, m.ownDisks(config, disksOf(config))); err != nil {
 		return err
 	}
 	state, err := m.iod.State(ctx)
@@ -211,6 +212,27 @@ func (m *Manager) cutOff(ctx context.Context, config *recordpb.Group) error {
 	}
 	foreign := func(id []byte) bool { return layout.ByID(config, id) == nil }
 	return m.iod.remove(ctx, slices.DeleteFunc(state.Left, foreign), true)
+}
+
+// ownDisks are those of some disks that iod may close for a group. Old records can name a disk that another group uses
+// by now, and iod knows a disk by its identity alone.
+func (m *Manager) ownDisks(config *recordpb.Group, ids [][]byte) [][]byte {
+	return slices.DeleteFunc(ids, func(id []byte) bool { return m.usedByOther(config, id) })
+}
+
+// usedByOther says whether another imported group uses a disk, and this one does not. During a move both do.
+func (m *Manager) usedByOther(config *recordpb.Group, id []byte) bool {
+	used := false
+	for _, g := range m.groups {
+		if d := records.DiskByID(g.Config(), id); d == nil || d.Removed || g.Missing(id) {
+			continue
+		}
+		if bytes.Equal(g.Config().Id, config.Id) {
+			return false
+		}
+		used = true
+	}
+	return used
 }
 
 // release a group in order. Its volumes are stopped in iod first, which also says whether they are in use. The caller
@@ -261,11 +283,12 @@ func (g *group) stopServing(ctx context.Context, force bool) error {
 	} else if err != nil {
 		return err
 	}
+	disks := g.m.ownDisks(c, disksOf(c))
 	for _, d := range g.disks {
 		d.openedBy = 0
 	}
 	if g.Shared() { // gates keep what is still on its way from the next import, so no disk is waited for
-		return iod.revoke(ctx, disksOf(c))
+		return iod.revoke(ctx, disks)
 	}
-	return iod.closeDisks(ctx, disksOf(c))
+	return iod.closeDisks(ctx, disks)
 }
