@@ -80,7 +80,7 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"smilint", "smitools"},
 	{"libvirtd", "libvirt-daemon libvirt-daemon-driver-qemu"},
 	{"virsh", "libvirt-clients"},
-	{"swtpm", "swtpm swtpm-tools"}, // libvirt wants the tools
+	{"swtpm_setup", "swtpm swtpm-tools"}, // libvirt wants the tools
 	{"clevis", "clevis"},
 	{"tpm2_flushcontext", "tpm2-tools"},
 	{"/usr/libexec/tangd", "tang"},
