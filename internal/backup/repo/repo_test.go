@@ -178,9 +178,19 @@ func TestPruningNeedsEveryManifest(t *testing.T) {
 	must(0, r.Delete(ctx, made[1].ID))
 	before, q.DryRun = len(s.objects), true
 	planned := must(r.Prune(ctx, q))
+	if len(s.objects) != before {
+		t.Fatal("the dry run has changed the repository")
+	}
+	// A backup has two packs or more, since each goroutine that gets some of the work fills its own.
+	packs, size := len(s.names(packsFolder)), s.bytes(packsFolder)
 	q.DryRun = false
-	if len(s.objects) != before || planned.Packs != 4 || must(r.Prune(ctx, q)).Bytes != planned.Bytes {
-		t.Fatalf("the dry run has said %+v", planned)
+	must(r.Prune(ctx, q))
+	left := len(s.names(packsFolder))
+	if left != made[2].Volumes[0].Packs {
+		t.Errorf("%d packs are left, and the last backup has %d", left, made[2].Volumes[0].Packs)
+	}
+	if freed := size - s.bytes(packsFolder); planned.Packs != packs-left || planned.Bytes != int64(freed) {
+		t.Errorf("%d packs with %d bytes have gone, but the dry run has said %+v", packs-left, freed, planned)
 	}
 }
 
