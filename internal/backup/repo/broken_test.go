@@ -21,8 +21,8 @@ func TestBrokenVariants(t *testing.T) {
 		{"any unfinished backup goes", "prune.go", "newest.Number > m.Number", "newest.Number > 0"},
 		{"a pack keeps its name", "packwriter.go", "w.pack.try++", "w.pack.try = 1"},
 		{"a pack is dropped early", "build.go", "p.used -= freed; p.used > 0", "p.used -= freed; freed == 0"},
-		{"a failed diff is empty", "changes.go", "if err != nil {\n			return errors.Join(errDiff, err)\n		}",
-			"_ = err"},
+		{"a failed diff is empty", "changes.go",
+			"if err != nil {\n\t\t\treturn errors.Join(errDiff, err)\n\t\t}", "_ = err"},
 	}, "TestSimulation", "UNSAFE")
 	testkit.BrokenVariants(t, []testkit.Variant{
 		{"bad packs are reused", "backup.go", "maps.Copy(u.unfit, damage.packs)", ""},

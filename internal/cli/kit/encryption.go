@@ -60,9 +60,18 @@ func EncryptionText(e *v1.VolumeEncryption) string {
 	return e.GetCipher() + "; unlocked by " + strings.Join(ways, ", ")
 }
 
-// WriteRecoveryKey for a person.
-func WriteRecoveryKey(w io.Writer, volume, key string) {
-	fmt.Fprintf(w, "The recovery key of %s is shown only now. Store it outside the cluster:\n%s\n", volume, key)
+// RecoveryKeyText shows a new recovery key.
+func RecoveryKeyText(volume, key string) string {
+	return fmt.Sprintf("The recovery key of %s is shown only now. Store it outside the cluster:\n%s\n", volume, key)
+}
+
+// KeyNotShown explains the error of printing a recovery key. The volume has that key already, and no former one.
+func KeyNotShown(volume string, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("nobody has the recovery key of %s now, because the new one can't be printed: %w", volume, err)
+	return failure.WithNext(err, "run holdfast volume key recovery "+volume)
 }
 
 // GiveRecoveryKey makes and shows one for a volume that an operation has made, unless that has one. An operation can't:
@@ -91,8 +100,8 @@ func (a *App) GiveRecoveryKey(ctx context.Context, volume string) error {
 	if a.Output == "json" || a.Output == "yaml" {
 		w = a.Err
 	}
-	WriteRecoveryKey(w, volume, m.GetRecoveryKey())
-	return nil
+	_, err = io.WriteString(w, RecoveryKeyText(volume, m.GetRecoveryKey()))
+	return KeyNotShown(volume, err)
 }
 
 // ReadRecoveryKey from a file, or from standard input for "-". The volume manager finds the key in the text.

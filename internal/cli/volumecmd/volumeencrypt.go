@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/admin/encrypting"
-	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
@@ -30,7 +30,9 @@ The former volume stays, read-only. Its blocks stay on the disks until they are 
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 			job.Session, job.Volume = a.Session(nil, v), args[0]
 			job.Volumes = v.AskUnlimited // new space may have to be zeroed
-			job.Open = func(ctx context.Context, name string) (*remote.Conn, error) { return openAtMaster(ctx, a, v, name) }
+			job.Open = func(ctx context.Context, name string) (*remote.Conn, error) {
+				return openAtMaster(ctx, a, v, name)
+			}
 			former, err := job.Run(ctx)
 			switch {
 			case err != nil:
@@ -39,8 +41,8 @@ The former volume stays, read-only. Its blocks stay on the disks until they are 
 				return a.Did(job.Volume, fmt.Sprintf("the copy of %s is ready, and the volume is not replaced yet: "+
 					"detach it, and run this without --prepare", job.Volume))
 			case former == "":
-				return &kit.Failure{Code: errcode.Conflict, Message: "volume " + job.Volume + " is attached, so its copy " +
-					"is ready but has not replaced it", Next: "stop its users, detach it, and repeat this"}
+				return failure.Conflict("volume %s is attached, so its copy is ready but has not replaced it",
+					job.Volume).Then("stop its users, detach it, and repeat this")
 			}
 			err = a.Did(job.Volume, fmt.Sprintf("volume %s is encrypted with a new key; %s still has the old data: "+
 				"holdfast volume delete %[2]s --purge", job.Volume, former))

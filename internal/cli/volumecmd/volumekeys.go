@@ -25,7 +25,8 @@ func keyList(a *kit.App) *cobra.Command {
 unlock them now, as it would after a boot.`,
 		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			m, err := kit.CallUnlimited(ctx, v.Client, v.Keys.List, &v1.ListVolumeKeysRequest{Group: kit.ArgAt(args, 0)})
+			q := &v1.ListVolumeKeysRequest{Group: kit.ArgAt(args, 0)}
+			m, err := kit.CallUnlimited(ctx, v.Client, v.Keys.List, q)
 			if err != nil {
 				return err
 			}
@@ -78,14 +79,16 @@ The data keep their key. Whoever has an old secret and an old disk can still rea
 				return err
 			}
 			return a.Show("volume-key-rotation/1", m, func(w io.Writer) {
-				fmt.Fprintf(w, "volume %s: %s\n", m.GetVolume().GetVolume(), kit.EncryptionText(m.GetVolume().GetEncryption()))
+				info := m.GetVolume()
+				fmt.Fprintf(w, "volume %s: %s\n", info.GetVolume(), kit.EncryptionText(info.GetEncryption()))
 				writeKeyNotes(a, w, m.GetNotes())
 			})
 		}),
 	})
 	f := c.Flags()
 	f.StringSliceVar(&q.Unlock, "unlock", nil, kit.UnlockHelp+" (default: the same ways)")
-	f.StringVar(&file, "recovery-key-file", "", "file with the recovery key, if no other way works; - reads standard input")
+	f.StringVar(&file, "recovery-key-file", "",
+		"file with the recovery key, if no other way works; - reads standard input")
 	f.BoolVar(&q.Force, "force", false, "although another node would lose its way to unlock it, or is away")
 	return c
 }
@@ -101,14 +104,16 @@ func keyRecovery(a *kit.App) *cobra.Command {
 		Use: "recovery VOLUME", Short: "Print a new recovery key, which replaces the former one", Args: kit.Args(1, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			m, err := kit.CallUnlimited(ctx, v.Client, v.Keys.RenewRecovery, &v1.RenewRecoveryKeyRequest{Volume: args[0]})
+			q := &v1.RenewRecoveryKeyRequest{Volume: args[0]}
+			m, err := kit.CallUnlimited(ctx, v.Client, v.Keys.RenewRecovery, q)
 			if err != nil {
 				return err
 			}
-			return a.Show("volume-recovery-key/1", m, func(w io.Writer) {
-				kit.WriteRecoveryKey(w, args[0], m.GetRecoveryKey())
+			err = a.Show("volume-recovery-key/1", m, func(w io.Writer) {
+				fmt.Fprint(w, kit.RecoveryKeyText(args[0], m.GetRecoveryKey()))
 				writeKeyNotes(a, a.Err, m.GetNotes())
 			})
+			return kit.KeyNotShown(args[0], err)
 		}),
 	})
 }
@@ -154,13 +159,17 @@ func checkEncrypts(ctx context.Context, v *kit.VolumeClient, q *v1.CreateVolumeR
 
 // showEncrypted shows a new volume with its recovery key.
 func showEncrypted(a *kit.App, m *v1.CreateVolumeResponse) error {
-	return a.Show("encrypted-volume/1", m, func(w io.Writer) {
-		v := m.GetVolume()
+	v := m.GetVolume()
+	name := v.GetGroup() + "/" + v.GetName()
+	err := a.Show("encrypted-volume/1", m, func(w io.Writer) {
 		writeVolume(w, v)
 		writeKeyNotes(a, w, m.GetNotes())
 		if m.GetRecoveryKey() != "" {
-			fmt.Fprintln(w)
-			kit.WriteRecoveryKey(w, v.GetGroup()+"/"+v.GetName(), m.GetRecoveryKey())
+			fmt.Fprint(w, "\n", kit.RecoveryKeyText(name, m.GetRecoveryKey()))
 		}
 	})
+	if m.GetRecoveryKey() == "" {
+		return err
+	}
+	return kit.KeyNotShown(name, err)
 }

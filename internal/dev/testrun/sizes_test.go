@@ -16,7 +16,9 @@ import (
 )
 
 // programTags are the build tags that change a program, with the suite that builds it so.
-var programTags = map[string]string{"linux": "build", "amd64": "arm64", "manual": "packages", "holdfast_next": "daemons"}
+var programTags = map[string]string{
+	"linux": "build", "amd64": "arm64", "manual": "packages", "holdfast_next": "daemons",
+}
 
 // A vm is a machine of internal/dev/vmtest.
 type vm struct {

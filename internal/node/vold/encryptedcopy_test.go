@@ -45,7 +45,8 @@ func (k keyHost) encrypt(copyOnly bool, before func(proto.Message) error) (forme
 		return conn.Call(ctx, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()), q, answer)
 	}
 	job := &encrypting.Job{
-		Session: admin.Session{Volumes: ask, Err: io.Discard, Progress: noProgress{}}, Volume: "g/v", CopyOnly: copyOnly,
+		Session: admin.Session{Volumes: ask, Err: io.Discard, Progress: noProgress{}},
+		Volume:  "g/v", CopyOnly: copyOnly,
 		Open: func(ctx context.Context, volume string) (*remote.Conn, error) {
 			return remote.DialURI(ctx, "nbd+unix:///?socket="+k.socket(volume), time.Minute)
 		},

@@ -152,7 +152,8 @@ func TestEncryptedVolume(t *testing.T) {
 	k := newKeyHost(t)
 	recovery := k.create(encrypted("v", 3))
 	k.expect("v", readMarker("0 4M"), "read -P 0 4M 4M", "write -z -u 1M 1M", "read -P 0 1M 1M", writeMarker("1M 1M"))
-	if used := do(k.host, k.volumes.Show, &v1.ShowVolumeRequest{Volume: "g/v", Used: true}).Volume.GetUsed(); used != 4<<20 {
+	shown := do(k.host, k.volumes.Show, &v1.ShowVolumeRequest{Volume: "g/v", Used: true})
+	if used := shown.Volume.GetUsed(); used != 4<<20 {
 		t.Errorf("%d bytes are no holes", used)
 	}
 	for _, kind := range []string{"", "full", "mirror"} {
@@ -168,7 +169,8 @@ func TestEncryptedVolume(t *testing.T) {
 	k.boot()
 	k.expect("v", readMarker("0 4M"), readMarker("6M 1M"))
 	do(k.host, k.volumes.Resize, &v1.ResizeVolumeRequest{Volume: "g/v.sfull", Size: 12 << 20})
-	do(k.host, k.moves.Relayout, &v1.RelayoutRequest{Volume: "g/v.sfull", Rules: &v1.VolumeRules{Columns: 2, Mirrors: 1}})
+	striped := &v1.VolumeRules{Columns: 2, Mirrors: 1}
+	do(k.host, k.moves.Relayout, &v1.RelayoutRequest{Volume: "g/v.sfull", Rules: striped})
 	k.until("the relayout has ended", func() bool { return k.volume("g/v.sfull").Relayout == nil })
 	k.leavesNoLog("v.smirror")
 	do(k.host, k.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "g/v.smirror"})

@@ -73,7 +73,8 @@ func TestKeyFromTang(t *testing.T) {
 		go serveTang(l, keys)
 		return func() { l.Close() }
 	}
-	k.outlivesServer("tang", start, `head -c 32 /dev/urandom | no_proxy='*' clevis encrypt tang "$(cat pin)" -y >tang.jwe`,
+	k.outlivesServer("tang", start,
+		`head -c 32 /dev/urandom | no_proxy='*' clevis encrypt tang "$(cat pin)" -y >tang.jwe`,
 		"no_proxy='*' exec clevis decrypt <../tang.jwe")
 }
 

@@ -67,7 +67,8 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}, connect.WithInterceptors(first)))
 	mux.Handle(apiserver.NewRunServiceHandler(runService{v, v.runs}, connect.WithInterceptors(first)))
 	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.command })
-	mux.Handle(keypb.NewPeerKeyServiceHandler(keypb.UnimplementedPeerKeyServiceHandler{}, connect.WithInterceptors(last)))
+	keys := keypb.UnimplementedPeerKeyServiceHandler{}
+	mux.Handle(keypb.NewPeerKeyServiceHandler(keys, connect.WithInterceptors(last)))
 	return mux
 }
 

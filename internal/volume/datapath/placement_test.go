@@ -75,7 +75,8 @@ func TestGroupHasOneLoop(t *testing.T) {
 				loopOf[disk], usedBy[disk] = place(p, Item{ID: disk, Group: group}), group
 			case "share":
 				before, isOpen := loopOf[disk]
-				if loopOf[disk] = place(p, Item{ID: disk, Group: group, Stays: true}); isOpen && loopOf[disk] != before {
+				loopOf[disk] = place(p, Item{ID: disk, Group: group, Stays: true})
+				if isOpen && loopOf[disk] != before {
 					t.Fatal("sharing has moved a disk")
 				}
 			case "close":

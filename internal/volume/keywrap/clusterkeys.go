@@ -53,7 +53,8 @@ func ParseClusterKeys(file []byte) (ClusterKeys, error) {
 func (all ClusterKeys) Format() (file []byte) {
 	for _, k := range all {
 		headers := map[string]string{"Generation": strconv.FormatUint(k.Generation, 10)}
-		file = append(file, pem.EncodeToMemory(&pem.Block{Type: ClusterKeyType, Headers: headers, Bytes: k.Secret[:]})...)
+		block := &pem.Block{Type: ClusterKeyType, Headers: headers, Bytes: k.Secret[:]}
+		file = append(file, pem.EncodeToMemory(block)...)
 	}
 	return file
 }

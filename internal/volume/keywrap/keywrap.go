@@ -134,5 +134,6 @@ func looksRandom(secret []byte) bool {
 }
 
 func isText(b []byte) bool {
-	return !bytes.ContainsFunc(b, func(r rune) bool { return r > '~' || r < ' ' && r != '\t' && r != '\r' && r != '\n' })
+	isBinary := func(r rune) bool { return r > '~' || r < ' ' && r != '\t' && r != '\r' && r != '\n' }
+	return !bytes.ContainsFunc(b, isBinary)
 }

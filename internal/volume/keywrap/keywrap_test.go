@@ -32,7 +32,8 @@ func TestGolden(t *testing.T) {
 	e := &recordpb.Encryption{KeyCheck: key.Check(), SectorSize: 4096}
 	e.Wrappings = append(e.Wrappings, Wrap(key, "cluster", secret[:], salt))
 	record, _ := proto.Marshal(e)
-	const want = "0a10a2d6481fdcc53bc2cbe1719eae3d32fd1080201a7d0a07636c75737465721220606162636465666768696a6b6c6d6e6f" +
+	const want = "" +
+		"0a10a2d6481fdcc53bc2cbe1719eae3d32fd1080201a7d0a07636c75737465721220606162636465666768696a6b6c6d6e6f" +
 		"707172737475767778797a7b7c7d7e7f1a506fbd47477b03850eb8e5aa145609c752acea16ec1c4e7f930a9da02ee677721f" +
 		"e768cf4e3fe82c90ff1fd231384e18e4997202d494d1c41988d0df918bc844a4def557e275b806a9aef7c108341ae237"
 	if got := fmt.Sprintf("%x", record); got != want {
@@ -123,7 +124,8 @@ func TestClusterKeys(t *testing.T) {
 		}
 	}
 	for _, damaged := range []string{
-		file[:len(file)-40], file[20:], "text", strings.Replace(file, "=", "?", 1), strings.ReplaceAll(file, "Y 1", "Y 2"),
+		file[:len(file)-40], file[20:], "text",
+		strings.Replace(file, "=", "?", 1), strings.ReplaceAll(file, "Y 1", "Y 2"),
 	} {
 		if _, err := ParseClusterKeys([]byte(damaged)); err == nil {
 			t.Errorf("%q is accepted", damaged)

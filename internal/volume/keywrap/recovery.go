@@ -32,7 +32,8 @@ var (
 func FormatRecovery(secret [SecretSize]byte) string {
 	sum := sha256.Sum256(secret[:])
 	text := recoveryPrefix
-	for group := range slices.Chunk(crockford.AppendEncode(nil, append(secret[:], sum[:recoverySum]...)), recoveryGroup) {
+	digits := crockford.AppendEncode(nil, append(secret[:], sum[:recoverySum]...))
+	for group := range slices.Chunk(digits, recoveryGroup) {
 		text += "-" + string(group)
 	}
 	return text

@@ -26,8 +26,8 @@ func EncryptionsWith(g *recordpb.Group, check []byte) (all []*recordpb.Encryptio
 	})
 }
 
-// EncryptionsOf returns the records that change with those of a volume: of its source, of all their snapshots, and those
-// that its replica keeps. A snapshot that was dissociated has the same key, but its own ways to unlock that.
+// EncryptionsOf returns the records that change with those of a volume: of its source, of all their snapshots, and
+// those that its replica keeps. A snapshot that was dissociated has the same key, but its own ways to unlock that.
 func EncryptionsOf(g *recordpb.Group, v *recordpb.Volume) []*recordpb.Encryption {
 	source := oldestSource(g, v)
 	log, family := LogOf(g, source), &recordpb.Group{}

@@ -32,7 +32,7 @@ func GiveHoleMaps(old, next *recordpb.Group, newID func() ondisk.ID) error {
 		return nil
 	}
 	for _, d := range next.Disks {
-		was := diskByID(old, d.Id)
+		was := DiskByID(old, d.Id)
 		if was.GetHoleMap() != nil {
 			d.HoleMap = proto.CloneOf(was.HoleMap)
 		}
@@ -53,13 +53,6 @@ func GiveHoleMaps(old, next *recordpb.Group, newID func() ondisk.ID) error {
 			Offset: plan.Maps.Offset, Length: plan.Maps.Length, Chunk: chunk,
 			Empty: was == nil && old.GetTransfer() == nil && !holdsData(next, d),
 		}
-	}
-	return nil
-}
-
-func diskByID(g *recordpb.Group, id []byte) *recordpb.Disk {
-	if i := slices.IndexFunc(g.GetDisks(), func(d *recordpb.Disk) bool { return bytes.Equal(d.Id, id) }); i >= 0 {
-		return g.Disks[i]
 	}
 	return nil
 }

@@ -19,6 +19,16 @@ const (
 	Deleted     = recordpb.SnapshotPhase_SNAPSHOT_PHASE_DELETED
 )
 
+// DiskByID returns nil if the group has no such disk.
+func DiskByID(g *recordpb.Group, id []byte) *recordpb.Disk {
+	for _, d := range g.GetDisks() {
+		if bytes.Equal(d.Id, id) {
+			return d
+		}
+	}
+	return nil
+}
+
 // ByID finds a volume of a group; nil: there is none.
 func ByID(g *recordpb.Group, id []byte) *recordpb.Volume {
 	for _, v := range g.GetVolumes() {

@@ -82,7 +82,7 @@ func (g *group) suspectPlex(k *iodpb.PlexFailed, strike bool) {
 			for _, d := range all {
 				d.ambiguous = len(all) > 1
 			}
-		} else if records.DiskByID(g.Config(), k.Disk) != nil {
+		} else if layout.DiskByID(g.Config(), k.Disk) != nil {
 			g.suspect(k.Disk, errtag.In(k), strike).ambiguous = false
 		}
 	}
@@ -181,7 +181,7 @@ func (g *group) blame(ctx context.Context) error {
 		}
 		why := records.ByVold(fmt.Sprintf("disk %s has failed: %s", r.Name, d.why))
 		err := g.Edit(ctx, why, false, func(next *recordpb.Group) error {
-			if x := records.DiskByID(next, r.Id); x != nil && !d.ambiguous {
+			if x := layout.DiskByID(next, r.Id); x != nil && !d.ambiguous {
 				x.Failing = true
 			}
 			for _, part := range records.PartsOf(next) {

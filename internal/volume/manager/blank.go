@@ -80,7 +80,7 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 	if len(places) == 0 {
 		return nil
 	}
-	moves := func(s *recordpb.Subdisk) bool { return records.DiskByID(next.Transfer.Cargo, s.Disk) != nil }
+	moves := func(s *recordpb.Subdisk) bool { return layout.DiskByID(next.Transfer.Cargo, s.Disk) != nil }
 	if next.Transfer.GetCargo() != nil && slices.ContainsFunc(places, moves) {
 		return errInTransfer(next)
 	}

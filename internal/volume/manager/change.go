@@ -79,7 +79,7 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 	if rehearsal.Active(ctx) {
 		return rehearsal.Of(ctx).End(c)
 	}
-	if slices.ContainsFunc(c.Next.Disks, func(d *recordpb.Disk) bool { return records.DiskByID(c.Old, d.Id) == nil }) {
+	if slices.ContainsFunc(c.Next.Disks, func(d *recordpb.Disk) bool { return layout.DiskByID(c.Old, d.Id) == nil }) {
 		g.applyScan(ctx, g.m.set.Scan(ctx), c.Next) // iod needs the new ones open for the tables
 		g.openDisks(ctx, c.Next, calls.IodTimeout)
 	}
@@ -118,7 +118,7 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 // changesHeaders reports whether a change raises the level, or gives a hole map to a disk that the group has.
 func changesHeaders(c *records.Draft) bool {
 	return c.Next.Level != c.Old.Level || slices.ContainsFunc(c.Old.Disks, func(d *recordpb.Disk) bool {
-		return d.HoleMap == nil && records.DiskByID(c.Next, d.Id).GetHoleMap() != nil
+		return d.HoleMap == nil && layout.DiskByID(c.Next, d.Id).GetHoleMap() != nil
 	})
 }
 

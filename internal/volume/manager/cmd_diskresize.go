@@ -41,7 +41,7 @@ func (s diskService) Resize(ctx context.Context, q *v1.ResizeDiskRequest) (*v1.R
 	}
 	m := &v1.ResizeDiskResponse{}
 	err = g.Edit(ctx, records.ByCaller(ctx, "disk resize "+disk.Name), false, func(next *recordpb.Group) error {
-		d := records.DiskByID(next, disk.Id)
+		d := layout.DiskByID(next, disk.Id)
 		if d == nil || d.Removed {
 			return notFound("disk %s was removed meanwhile", disk.Name)
 		}

@@ -27,7 +27,8 @@ import (
 // encryptedCopyOf a volume, or nil.
 func encryptedCopyOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
 	for _, other := range c.Volumes {
-		if other.Encryption != nil && other.Snapshot == nil && other.Tags[terms.TagEncrypts] == hex.EncodeToString(v.Id) {
+		isCopy := other.Tags[terms.TagEncrypts] == hex.EncodeToString(v.Id)
+		if isCopy && other.Encryption != nil && other.Snapshot == nil {
 			return other
 		}
 	}

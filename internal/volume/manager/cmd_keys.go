@@ -148,7 +148,8 @@ func (s keyService) List(ctx context.Context, q *v1.ListVolumeKeysRequest) (*v1.
 	for _, g := range groups {
 		for _, v := range g.config.Volumes {
 			if v.Encryption != nil && v.Snapshot == nil {
-				info := &v1.VolumeKeyInfo{Volume: g.config.Name + "/" + v.Name, Encryption: unlocking.Describe(v.Encryption)}
+				name := g.config.Name + "/" + v.Name
+				info := &v1.VolumeKeyInfo{Volume: name, Encryption: unlocking.Describe(v.Encryption)}
 				m.Volumes, trials = append(m.Volumes, info), append(trials, v.Encryption)
 				hosts = append(hosts, diskHosts(g.config, g.shared)...)
 			}
@@ -314,7 +315,8 @@ func (g *group) oldWrappings(ctx context.Context, v *recordpb.Volume) (notes []s
 	g.Quiet(ctx)
 	var behind []string
 	for _, d := range g.Config().Disks {
-		if standing := g.Standing(ondisk.IDOf(d.Id)); d.Removed || g.Missing(d.Id) || standing.Late || standing.Err != nil {
+		standing := g.Standing(ondisk.IDOf(d.Id))
+		if d.Removed || g.Missing(d.Id) || standing.Late || standing.Err != nil {
 			behind = append(behind, d.Name)
 		}
 	}
@@ -324,7 +326,7 @@ func (g *group) oldWrappings(ctx context.Context, v *recordpb.Volume) (notes []s
 	changed := layout.EncryptionsOf(g.Config(), cmp.Or(layout.ByID(g.Config(), v.Id), v))
 	for _, other := range g.Config().Volumes {
 		if other.Snapshot == nil && layout.SameKey(other, v) && !slices.Contains(changed, other.Encryption) {
-			notes = append(notes, fmt.Sprintf("volume %s has the same key, and keeps its own ways to unlock it", other.Name))
+			notes = append(notes, "volume "+other.Name+" has the same key, and keeps its own ways to unlock it")
 		}
 	}
 	for _, member := range layout.LogOf(g.Config(), v).GetReplica().GetConfig().GetMembers() {

@@ -321,7 +321,7 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 	}
 	notes = append(notes, rehearsal.CopiesBroughtTogether(before, g.Config(), "has")...)
 	m := &v1.ReplaceDiskResponse{Disk: s.diskInfo(ctx, g, q.Disk), Lost: lost, Notes: notes}
-	if d := records.DiskByID(g.Config(), old.Id); d.GetLeaving() {
+	if d := layout.DiskByID(g.Config(), old.Id); d.GetLeaving() {
 		m.Former = d.Name
 	}
 	return m, nil

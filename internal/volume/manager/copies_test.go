@@ -11,7 +11,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
-	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 )
 
 // mirroredSite has a volume db of 2 MiB on the first two of three disks.
@@ -52,7 +51,7 @@ func (s *rigSite) scrub(volume string) *v1.VolumeInfo {
 func (s *rigSite) plexBytes(volume string, plex int) (disk string, at int64, b []byte) {
 	c := s.config()
 	place := layout.Parts(layout.Find(c, volume))[0].Plexes[plex].Columns[0].Pieces[0].GetSubdisk()
-	disk = records.DiskByID(c, place.Disk).LastPath
+	disk = layout.DiskByID(c, place.Disk).LastPath
 	return disk, place.Offset, s.disks[disk].Bytes()[place.Offset:][:place.Length]
 }
 
@@ -88,7 +87,7 @@ func TestCacheSurvivesOneBadCopy(t *testing.T) {
 		"evacuation": func(s *rigSite, good int) {
 			disk := layout.Find(s.config(), "data.cache").Plexes[good].Columns[0].Pieces[0].GetSubdisk().Disk
 			s.do(&v1.EvacuateRequest{
-				Group: "data", From: []string{records.DiskByID(s.config(), disk).Name}, Volumes: []string{"data.cache"},
+				Group: "data", From: []string{layout.DiskByID(s.config(), disk).Name}, Volumes: []string{"data.cache"},
 			})
 			s.idles()
 			s.reboot()
@@ -218,7 +217,7 @@ func TestUnwrittenBlocksStayZero(t *testing.T) {
 		var all []byte
 		for _, piece := range p.Columns[0].Pieces {
 			place := piece.GetSubdisk()
-			disk := s.disks[records.DiskByID(s.config(), place.Disk).LastPath]
+			disk := s.disks[layout.DiskByID(s.config(), place.Disk).LastPath]
 			all = append(all, disk.Bytes()[place.Offset:][:place.Length]...)
 		}
 		if n := bytes.Count(all, []byte{0}); n != 8*mib {

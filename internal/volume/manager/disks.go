@@ -120,7 +120,7 @@ func (g *group) openDisks(ctx context.Context, config *recordpb.Group, patience 
 	for _, r := range config.Disks {
 		d := g.disk(r.Id)
 		standing := g.Standing(ondisk.IDOf(r.Id))
-		joins := records.DiskByID(g.Config(), r.Id) == nil
+		joins := layout.DiskByID(g.Config(), r.Id) == nil
 		if d.path == "" || d.opening || g.Shared() && !standing.Locked && !joins { // F2 of package remote
 			continue
 		}

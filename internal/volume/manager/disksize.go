@@ -25,7 +25,7 @@ type shortage struct {
 
 // noteFull: a disk has refused a write for lack of space.
 func (g *group) noteFull(id []byte) {
-	r := records.DiskByID(g.Config(), id)
+	r := layout.DiskByID(g.Config(), id)
 	if r == nil {
 		return
 	}

@@ -67,8 +67,8 @@
 //	     request of its own type, so an older release refuses it.
 //	V22  A deleted volume leaves the records before anything writes to its space or discards it. It returns only from
 //	     the records, and only if each import since has kept this rule.
-//	V23  Only the node that presents a volume needs its key. A locked volume is served to other nodes and sites all the
-//	     same, and blames no disk. No change and no decision waits for a key command.
+//	V23  Only the node that presents a volume needs its key. A locked volume is served to other nodes and sites all
+//	     the same, and blames no disk. No change and no decision waits for a key command.
 //	V24  A way to unlock gets into the records only after this node and those with the group's disks have tried it.
 //	V25  Every member of a replica with an encrypted volume has level 4. Each that has volumes has wrapped the key
 //	     before the configuration names the volume or the member.

@@ -123,7 +123,7 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 	if d := c.Disks[i]; !d.Failing {
 		what := fmt.Sprintf("disk %s of group %s is failing: %s", d.Name, c.Name, q.Reason)
 		err = g.Edit(ctx, records.ByCaller(ctx, what), false, func(next *recordpb.Group) error {
-			if d := records.DiskByID(next, d.Id); d != nil {
+			if d := layout.DiskByID(next, d.Id); d != nil {
 				d.Failing = true
 			}
 			return nil

@@ -224,7 +224,7 @@ func (m *Manager) ownDisks(config *recordpb.Group, ids [][]byte) [][]byte {
 func (m *Manager) usedByOther(config *recordpb.Group, id []byte) bool {
 	used := false
 	for _, g := range m.groups {
-		if d := records.DiskByID(g.Config(), id); d == nil || d.Removed || g.Missing(id) {
+		if d := layout.DiskByID(g.Config(), id); d == nil || d.Removed || g.Missing(id) {
 			continue
 		}
 		if bytes.Equal(g.Config().Id, config.Id) {

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
-	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -22,7 +22,7 @@ func (g *group) refusal(d *session.Device) error {
 	if err := g.refused[d.Path]; err != nil {
 		return err
 	}
-	r := records.DiskByID(g.Config(), d.Disk[:])
+	r := layout.DiskByID(g.Config(), d.Disk[:])
 	if r == nil || r.Removed || g.Standing(d.Disk).Err != diskgroup.ErrAbsent {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
-	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
@@ -58,7 +58,7 @@ func (m *Manager) syncPaths(ctx context.Context, thorough bool, retry string) ([
 		id, _ := ondisk.ParseID(d.Id)
 		q.Disks = append(q.Disks, m.withPaths(&iodpb.Disk{Id: id[:]}))
 		for _, g := range m.groups {
-			if r := records.DiskByID(g.Config(), id[:]); r != nil {
+			if r := layout.DiskByID(g.Config(), id[:]); r != nil {
 				d.Group, d.Name = g.Config().Name, r.Name
 			}
 		}

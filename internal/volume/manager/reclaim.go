@@ -11,7 +11,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
-	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -78,7 +77,7 @@ func (g *group) reclaim(ctx context.Context, places []*recordpb.Subdisk) (*v1.Re
 	r := &v1.ReclaimSpaceResponse{}
 	config := g.Config()
 	for _, s := range layout.Unused(config, places...) {
-		name := records.DiskByID(config, s.Disk).Name
+		name := layout.DiskByID(config, s.Disk).Name
 		end := s.Offset + s.Length
 		for at := s.Offset; at < end && !slices.Contains(r.Skipped, name); at += discardAtOnce {
 			piece := &recordpb.Subdisk{Disk: s.Disk, Offset: at, Length: min(discardAtOnce, end-at)}
@@ -110,7 +109,7 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 		return 0, errInTransfer(config)
 	case len(places) == 0:
 		return 0, nil
-	case !g.isHealthy(records.DiskByID(config, piece.Disk)):
+	case !g.isHealthy(layout.DiskByID(config, piece.Disk)):
 		return 0, errUnsound
 	}
 	g.zeroes.Discarded(places)

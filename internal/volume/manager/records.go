@@ -42,7 +42,7 @@ func departed(g *recordpb.Group, view *v1.ClusterView) bool {
 // removedDisks are the disks that a change has taken out of the group.
 func removedDisks(old, next *recordpb.Group) (ids [][]byte) {
 	for _, d := range old.Disks {
-		if now := records.DiskByID(next, d.Id); !d.Removed && (now == nil || now.Removed) {
+		if now := layout.DiskByID(next, d.Id); !d.Removed && (now == nil || now.Removed) {
 			ids = append(ids, d.Id)
 		}
 	}

@@ -86,7 +86,7 @@ func markOutdated(old, newest *recordpb.Group, force bool, between ...*recordpb.
 // Its header then no longer shows that another group has written to it.
 func usesReturnedDisk(v *recordpb.Volume, newest *recordpb.Group, between []*recordpb.Group) bool {
 	for _, d := range newest.Disks {
-		lacksIt := func(c *recordpb.Group) bool { return records.DiskByID(c, d.Id) == nil }
+		lacksIt := func(c *recordpb.Group) bool { return layout.DiskByID(c, d.Id) == nil }
 		if layout.UsesDisk(v, d.Id) && slices.ContainsFunc(between, lacksIt) {
 			return true
 		}

@@ -37,7 +37,7 @@ type tieredGroup struct{ *group }
 func (g tieredGroup) Runs(v *recordpb.Volume) bool { return g.runs(v) }
 
 func (g tieredGroup) TakesShifts(disk []byte) bool {
-	d := records.DiskByID(g.Config(), disk)
+	d := layout.DiskByID(g.Config(), disk)
 	return d != nil && g.isHealthy(d) && !g.disk(disk).failed
 }
 

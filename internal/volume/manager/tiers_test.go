@@ -154,7 +154,7 @@ func TestFailingFastDiskCostsUsersNothing(t *testing.T) {
 	s.do(fastUpTo(4 * mib))
 	s.startsShifting(0, 1, 2, 3)
 	s.refuses(&v1.SetTaskRequest{Id: "tier:data/db", Paused: new(true)}, "--pause")
-	full := s.disks[records.DiskByID(s.config(), s.shiftings()[0].Shifts[0].To.Disk).LastPath]
+	full := s.disks[layout.DiskByID(s.config(), s.shiftings()[0].Shifts[0].To.Disk).LastPath]
 	full.Fault = func(*block.Request) error { return block.ErrNoSpace }
 	s.put("db", 0, 4, 'b')
 	s.c.eventually("it is reported", func() bool { return slices.Contains(s.events, "volume.tier-blocked") })

@@ -126,7 +126,7 @@ func (t transfer) arrived(scan *session.Scan, target *group, found *diskgroup.Fi
 	}
 	return t.Split || slices.ContainsFunc(t.Cargo.Disks, func(r *recordpb.Disk) bool {
 		d := scan.Disk(ondisk.IDOf(r.Id))
-		return records.DiskByID(decided, r.Id) != nil ||
+		return layout.DiskByID(decided, r.Id) != nil ||
 			target != nil && d != nil && !bytes.Equal(d.GetGroup(), t.Source)
 	})
 }

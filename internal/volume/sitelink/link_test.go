@@ -168,7 +168,8 @@ func TestEncryptedNeedsVersion2(t *testing.T) {
 		t.Errorf("a plain replica: %v", err)
 	}
 	c.Volumes[0].KeyCheck = make([]byte, 16)
-	if err := mismatch("b", lowestVersion(c), old, "a"); err == nil || !strings.HasSuffix(err.Error(), "Holdfast at a") {
+	err := mismatch("b", lowestVersion(c), old, "a")
+	if err == nil || !strings.HasSuffix(err.Error(), "Holdfast at a") {
 		t.Errorf("an encrypted replica: %v", err)
 	}
 }

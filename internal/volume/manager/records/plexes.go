@@ -73,16 +73,6 @@ func FindPlex(g *recordpb.Group, mirror []byte, number uint32) (*recordpb.Volume
 	return nil, nil
 }
 
-// DiskByID returns nil if the group has no such disk.
-func DiskByID(g *recordpb.Group, id []byte) *recordpb.Disk {
-	for _, d := range g.Disks {
-		if bytes.Equal(d.Id, id) {
-			return d
-		}
-	}
-	return nil
-}
-
 // DiskOf returns the first disk of a plex for which so is true, or nil.
 func DiskOf(c *recordpb.Group, p *recordpb.Plex, so func(*recordpb.Disk) bool) *recordpb.Disk {
 	for _, d := range c.Disks {

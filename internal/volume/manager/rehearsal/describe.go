@@ -52,14 +52,14 @@ func CopiesBroughtTogether(old, next *recordpb.Group, has string) (warnings []st
 func onDisks(c *recordpb.Group, places []*recordpb.Subdisk) string {
 	var names []string
 	for _, s := range places {
-		names = append(names, records.DiskByID(c, s.Disk).GetName())
+		names = append(names, layout.DiskByID(c, s.Disk).GetName())
 	}
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
 }
 
 func (r *Run) describeDisks(old, next *recordpb.Group) {
 	for _, d := range next.Disks {
-		switch was := records.DiskByID(old, d.Id); {
+		switch was := layout.DiskByID(old, d.Id); {
 		case was == nil:
 			r.Say("%s would be disk %s of %s, with %s for volumes.", d.LastPath, d.Name, next.Name,
 				layout.Bytes(d.PublicLength))
@@ -68,7 +68,7 @@ func (r *Run) describeDisks(old, next *recordpb.Group) {
 		}
 	}
 	for _, was := range old.Disks {
-		if records.DiskByID(next, was.Id) == nil {
+		if layout.DiskByID(next, was.Id) == nil {
 			r.Say("%s would leave the group at once.", was.LastPath)
 		}
 	}
@@ -124,7 +124,7 @@ func (r *Run) describePlexes(old, next *recordpb.Group, name string, v *recordpb
 			_, was := records.FindPlex(old, part.Id, p.Number)
 			disks := strings.Join(records.DiskNames(next, p), ", ")
 			onNewDisk := func(d *recordpb.Disk) bool {
-				return records.DiskByID(old, d.Id) == nil && layout.PlexUses(p, d.Id)
+				return layout.DiskByID(old, d.Id) == nil && layout.PlexUses(p, d.Id)
 			}
 			switch {
 			case was == nil && p.State != records.PlexActive, slices.ContainsFunc(next.Disks, onNewDisk):

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
-// The Primary sends the key of a volume when a person adds a site or the volume, and each site wraps it for itself: V25.
-// No site can ask for a key, because its proof is the site key, which lies on the data disks.
+// The Primary sends the key of a volume when a person adds a site or the volume, and each site wraps it for itself:
+// V25. No site can ask for a key, because its proof is the site key, which lies on the data disks.
 
 // keysToSend of some volumes. In a dry run they lack the keys themselves.
 func (g *Group) keysToSend(
@@ -133,7 +133,8 @@ func checkSameKey(c *recordpb.Group, v *recordpb.Volume, x *replicapb.Volume) er
 	case len(x.KeyCheck) == 0:
 		how = "is encrypted there, and not at the Primary"
 	}
-	return fmt.Errorf("volume %s %s: delete or rename %s/%[1]s there, and let the replica create it", v.Name, how, c.Name)
+	return fmt.Errorf("volume %s %s: delete or rename %s/%[1]s there, and let the replica create it",
+		v.Name, how, c.Name)
 }
 
 func withoutEncryption(site string) string {
