@@ -47,6 +47,25 @@ func TestReusedDiskStaysOutOfItsFormerGroup(t *testing.T) {
 	}
 }
 
+// The records of a mirror name a removed disk until another one takes its place.
+func TestDiskRemovedWithItsNameJoinsAnotherGroup(t *testing.T) {
+	h := newHost(t)
+	h.groupOf("old", false, "a", "b", "c")
+	h.groupOf("other", false, "d")
+	h.filled("old", "v", "a", "b")
+	do(h, h.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "old", Disk: "b", KeepName: true})
+	do(h, h.groups.AddDisk, &v1.AddDiskRequest{Group: "other", Disks: []string{"y=" + filepath.Join(h.dir, "b")}})
+	h.filled("other", "w", "y")
+	h.intact("old/v")
+	do(h, h.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "old", Disk: "c"})
+	do(h, h.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "old", Disk: "b", Path: filepath.Join(h.dir, "c")})
+	h.until("the mirror is whole", func() bool {
+		return h.volume("old/v").State == v1.VolumeState_VOLUME_STATE_HEALTHY
+	})
+	h.intact("old/v")
+	h.intact("other/w")
+}
+
 // A disk that has moved to another group and back looks as if it had never left.
 func TestRestoreRefusesDiskThatWasAway(t *testing.T) {
 	h := newHost(t)
@@ -84,4 +103,19 @@ func TestFreedSharedDisksJoinOtherGroups(t *testing.T) {
 	n1.filled("third", "w", "c")
 	do(n1, n1.groups.SetMaster, &v1.SetMasterRequest{Group: "third", Node: "n2"})
 	n2.restsOn("third/w", "c")
+}
+
+// A block device of such a volume would never answer.
+func TestUnservedSharedVolumeGetsNoUser(t *testing.T) {
+	_, all := nodes(t, "n1", "n2")
+	n1, n2 := all["n1"], all["n2"]
+	n1.groupOf("gone", true, "a", "b", "c")
+	n1.groupOf("other", true, "d")
+	n1.filled("gone", "v", "b")
+	id := do(n1, n1.groups.Show, &v1.ShowDiskGroupRequest{Name: "gone"}).Group.Id
+	do(n1, n1.groups.Destroy, &v1.DestroyDiskGroupRequest{Name: "gone", Force: true})
+	do(n1, n1.groups.AddDisk, &v1.AddDiskRequest{Group: "other", Disks: []string{"y=" + filepath.Join(n1.dir, "b")}})
+	do(n1, n1.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "other", Disk: "y"})
+	do(n1, n1.groups.Import, &v1.ImportDiskGroupRequest{Group: id})
+	refuses(n2, "can't be served", n2.volumes.Attach, &v1.AttachVolumeRequest{Volume: "gone/v", Here: true})
 }

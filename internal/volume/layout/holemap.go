@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protopath"
-	"google.golang.org/protobuf/reflect/protorange"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -77,21 +75,13 @@ func holdsData(g *recordpb.Group, d *recordpb.Disk) bool {
 	return false
 }
 
-// withHoleMaps adds the maps of a table's disks. It finds extents by their type, so that no kind of target can hide
-// one.
+// withHoleMaps adds the maps of a table's disks.
 func withHoleMaps(g *recordpb.Group, t *tablepb.Table) *tablepb.Table {
 	if g.Level < HoleMapLevel {
 		return t
 	}
 	used := map[string]bool{}
-	_ = protorange.Range(t.Root.ProtoReflect(), func(p protopath.Values) error { // this function never fails
-		if m, ok := p.Index(-1).Value.Interface().(interface{ Interface() proto.Message }); ok {
-			if e, ok := m.Interface().(*tablepb.Extent); ok {
-				used[string(e.Disk)] = true
-			}
-		}
-		return nil
-	})
+	eachExtent(t, func(e *tablepb.Extent) { used[string(e.Disk)] = true })
 	for _, d := range g.Disks {
 		if m := d.HoleMap; m != nil && used[string(d.Id)] {
 			t.HoleMaps = append(t.HoleMaps, &tablepb.HoleMap{

@@ -5,6 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -26,7 +30,7 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 		if t.Root, err = borrowedTarget(g, v); err != nil {
 			return t, err
 		}
-		return withHoleMaps(g, t), nil
+		return withHoleMaps(g, withoutRemovedDisks(g, t)), nil
 	}
 	root, err := treeTarget(v)
 	if err != nil {
@@ -34,7 +38,37 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 	}
 	t.Root = root
 	addShifts(g, t)
-	return withHoleMaps(g, t), nil
+	return withHoleMaps(g, withoutRemovedDisks(g, t)), nil
+}
+
+// withoutRemovedDisks gives the extents of a removed disk an identity that no disk has. Their plexes wait for a
+// replacement, and iod must let go of the disk meanwhile: it may join another group.
+func withoutRemovedDisks(g *recordpb.Group, t *tablepb.Table) *tablepb.Table {
+	if !slices.ContainsFunc(g.Disks, (*recordpb.Disk).GetRemoved) {
+		return t
+	}
+	eachExtent(t, func(e *tablepb.Extent) {
+		if !DiskByID(g, e.Disk).GetRemoved() {
+			return
+		}
+		e.Disk = slices.Clone(e.Disk)
+		for i := range e.Disk {
+			e.Disk[i] ^= 0xff
+		}
+	})
+	return t
+}
+
+// eachExtent finds them by their type, so that no kind of target can hide one.
+func eachExtent(t *tablepb.Table, do func(*tablepb.Extent)) {
+	_ = protorange.Range(t.Root.ProtoReflect(), func(p protopath.Values) error { // this function never fails
+		if m, ok := p.Index(-1).Value.Interface().(interface{ Interface() proto.Message }); ok {
+			if e, ok := m.Interface().(*tablepb.Extent); ok {
+				do(e)
+			}
+		}
+		return nil
+	})
 }
 
 // blockSize that a volume promises to its users: for as long as it lives.

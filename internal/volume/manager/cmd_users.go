@@ -50,6 +50,9 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 			switch {
 			case v.Stopped || !records.Startable(v):
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
+			case g.unservable[string(v.Id)] != nil && records.UserOf(v, u.Node) == nil: // its reads would only wait
+				return nil, calls.Transient(refused("volume %s can't be served: %v", q.Volume,
+					g.unservable[string(v.Id)]))
 			case v.Encryption != nil && !q.KnowsEncryption:
 				return nil, refused("volume %s is encrypted, and node %s runs a release without encryption: upgrade it",
 					q.Volume, u.Node)
