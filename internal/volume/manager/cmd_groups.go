@@ -70,6 +70,7 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 		g.Look()
 		g.Quiet(glance)
 	}
+	s.noticeErrors(ctx)
 	var state *iodpb.StateResponse
 	if len(s.awaited) > 0 {
 		state = observe[*group](ctx, s.Manager).state

@@ -76,7 +76,9 @@ type group struct {
 	// inherited is true if a vold before this one had the group, so that its block devices should be there.
 	inherited  bool
 	lastOutage outage
-	absences   absences
+	// errorCounts has the failed requests of each volume, as of the last monitor.
+	errorCounts map[string]int64
+	absences    absences
 	// noSpare says why no spare has taken the place of a plex.
 	noSpare map[layout.PlexKey]error
 	// nextMapRetry is when maps that have failed are tried again.

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,9 @@ import (
 
 // outageLasts is how long after its end an outage is reported: a service may need a while to fail of it.
 const outageLasts = time.Minute
+
+// errorsTimeout is how long a monitor waits for iod's counters.
+const errorsTimeout = 500 * time.Millisecond
 
 // An outage is a time in which users of block devices got errors that say nothing about these users.
 type outage struct {
@@ -38,6 +42,28 @@ func (g *group) checkOutage() {
 		case !slices.ContainsFunc(part.Plexes, works):
 			g.noteOutage("volume %s/%s has lost the disks of all complete copies", c.Name, v.Name)
 		}
+	}
+}
+
+// noticeErrors asks iod whether users have got errors. The disks may not show it: one can fail a request, and then work
+// again or fall silent before the manager has looked.
+func (m *Manager) noticeErrors(ctx context.Context) {
+	ctx, cancel := m.WithTimeout(ctx, errorsTimeout)
+	defer cancel()
+	state, err := m.iod.State(ctx)
+	if err != nil {
+		return // the next monitor asks again
+	}
+	for _, g := range m.groups {
+		counts := map[string]int64{}
+		for _, v := range g.Config().Volumes {
+			count := state.Volume(v.Id).GetCounters().GetErrors()
+			if count > 0 && count != g.errorCounts[string(v.Id)] && v.Attached {
+				g.noteOutage("volume %s/%s has answered requests with errors", g.Config().Name, v.Name)
+			}
+			counts[string(v.Id)] = count
+		}
+		g.errorCounts = counts
 	}
 }
 
