@@ -244,7 +244,7 @@ func (u *run) extendLocks(ctx context.Context, m *Manifest) error {
 // finish writes the manifest, and then checks what pruning has done meanwhile. The order of its steps is K5.
 func (u *run) finish(ctx context.Context, m *Manifest) (Backup, error) {
 	r := u.repo
-	name, err := r.putSealed(ctx, r.freshNames(manifestFolder), m.encode)
+	written, err := r.putSealed(ctx, r.freshNames(manifestFolder), m.encode)
 	if err != nil {
 		return Backup{}, err
 	}
@@ -254,15 +254,17 @@ func (u *run) finish(ctx context.Context, m *Manifest) (Backup, error) {
 	if err := r.requirePresent(ctx, m); err != nil {
 		return Backup{}, err
 	}
-	record := completeFolder + "/" + idOf(name)
-	if _, err := r.putSealed(ctx, func() string { return record }, asJSON(m.Summary)); err != nil {
+	id := idOf(written.Name)
+	record := completeFolder + "/" + id
+	content := asJSON(completion{m.Summary, written.Size})
+	if _, err := r.putSealed(ctx, func() string { return record }, content); err != nil {
 		return Backup{}, err
 	}
 	manifests, err := r.manifestsByID(ctx)
 	if err != nil {
 		return Backup{}, err
 	}
-	b := Backup{ID: idOf(name), Summary: m.Summary, manifest: manifests[idOf(name)]}
+	b := Backup{ID: id, Summary: m.Summary, manifest: manifests[id]}
 	if b.manifest == (store.Object{}) {
 		_ = r.store.Delete(ctx, record) // else lists call the backup damaged
 		return Backup{}, overtaken("pruning has given the backup up, since a newer one is complete")

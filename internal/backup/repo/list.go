@@ -24,6 +24,13 @@ type Backup struct {
 	manifest store.Object
 }
 
+// A completion is the record of a backup.
+type completion struct {
+	Summary
+	// ManifestSize lets a list find a manifest that was cut, without reading all. 0: an older release has written it.
+	ManifestSize int64 `json:"manifestSize,omitempty"`
+}
+
 // IsGood says whether nothing is known against it.
 func (b Backup) IsGood() bool { return b.Damage == "" }
 
@@ -84,10 +91,16 @@ func (r *Repository) manifestsByID(ctx context.Context) (map[string]store.Object
 }
 
 // describe falls back on the manifest if the record is damaged: that the record exists is all that counts.
+// It also reads a manifest for whose size the record does not vouch.
 func (r *Repository) describe(ctx context.Context, b *Backup, record store.Object) error {
-	err := r.readJSON(ctx, record, &b.Summary)
-	if !isDamage(err) || errors.Is(err, store.ErrNotFound) {
+	var c completion
+	err := r.readJSON(ctx, record, &c)
+	b.Summary = c.Summary
+	switch {
+	case errors.Is(err, store.ErrNotFound), err != nil && !isDamage(err):
 		return err
+	case err == nil && c.ManifestSize > 0 && c.ManifestSize == b.manifest.Size:
+		return nil
 	}
 	m, err := r.Manifest(ctx, *b)
 	if isDamage(err) {

@@ -19,7 +19,8 @@ type note struct {
 }
 
 func (r *Repository) putNote(ctx context.Context, folder string, n note) (string, error) {
-	return r.putSealed(ctx, r.freshNames(folder), asJSON(n))
+	written, err := r.putSealed(ctx, r.freshNames(folder), asJSON(n))
+	return written.Name, err
 }
 
 // readNotes leaves out those that have gone meanwhile.

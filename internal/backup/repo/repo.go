@@ -233,26 +233,28 @@ func asJSON(value any) func(io.Writer) error {
 	return func(w io.Writer) error { return json.NewEncoder(w).Encode(value) }
 }
 
-// putSealed asks for a name at each try, and returns the one that has succeeded.
-func (r *Repository) putSealed(ctx context.Context, names func() string, write func(io.Writer) error) (string, error) {
+// putSealed asks for a name at each try, and returns name and size of the one that has succeeded.
+func (r *Repository) putSealed(
+	ctx context.Context, names func() string, write func(io.Writer) error,
+) (written store.Object, _ error) {
 	compressed, err := compress(write)
 	if err != nil {
-		return "", err
+		return written, err
 	}
-	var name string
 	err = r.tryPuts(ctx, func() error {
-		name = names()
+		name := names()
 		sealed, err := r.key.seal(name, compressed)
 		if err != nil {
 			return err
 		}
+		written = store.Object{Name: name, Size: int64(len(sealed))}
 		until, err := r.lockEnd(ctx, r.lock())
 		if err != nil {
 			return err
 		}
 		return r.store.Put(ctx, name, sealed, until)
 	})
-	return name, err
+	return written, err
 }
 
 // lockEnd is zero for no length.

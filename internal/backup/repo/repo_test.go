@@ -386,3 +386,28 @@ func TestPruningLeavesOtherFiles(t *testing.T) {
 		t.Errorf("left: %q", left)
 	}
 }
+
+func TestListFindsACutManifest(t *testing.T) {
+	ctx, s, d := t.Context(), newMemory(), newDisk(1<<20)
+	r := newRepository(t, s, 0, Options{})
+	b := backUp(t, r, d, nil)
+	name := b.manifest.Name
+	sound := s.objects[name]
+	check := func(record string) {
+		for _, size := range []int{0, len(sound.data) - 1, len(sound.data)} {
+			s.objects[name] = memoryObject{data: sound.data[:size]}
+			if listed := must(r.List(ctx))[0]; listed.IsGood() != (size == len(sound.data)) {
+				t.Errorf("with %s and %d of %d bytes, the damage is %q", record, size, len(sound.data), listed.Damage)
+			}
+		}
+	}
+	clear(s.read)
+	if must(r.List(ctx)); s.read[name] {
+		t.Error("a list reads a manifest of the right size")
+	}
+	check("its record")
+	record := completeFolder + "/" + b.ID
+	delete(s.objects, record)
+	must(r.putSealed(ctx, func() string { return record }, asJSON(b.Summary)))
+	check("the record of an older release")
+}
