@@ -73,15 +73,17 @@ func TestBackupsOfVolumes(t *testing.T) {
 
 	t.Log("an encrypted volume comes back encrypted")
 	says(`holdfast dg upgrade data --level 4; holdfast volume create data/secret --size 8M --encrypt
-		yes patient-marker | head -c 8M >secret.img; cp secret.img $(holdfast volume attach data/secret); backup init safe
-		holdfast volume detach data/secret; backup create safe data/secret; backup restore safe --to-volume data/twin
+		yes patient-marker | head -c 8M >secret.img; cp secret.img $(holdfast volume attach data/secret)
+		holdfast volume detach data/secret; backup init safe
+		backup create safe data/secret; backup restore safe --to-volume data/twin
 		cmp secret.img $(holdfast volume attach data/twin); ! grep -r -q patient-marker safe d1`, "no recovery key yet")
 	refuses("backup restore safe --to-file secret.copy", "add --plain")
 
 	t.Log("a schedule follows its volume's name, and its status asks the repository")
 	says(`backup schedule data/twin --to safe --at 02:00
 		await 'holdfast backup status | grep "twin can be restored"'
-		holdfast volume detach data/twin; holdfast volume set data/twin --name heir; holdfast volume create data/twin --size 8M
+		holdfast volume detach data/twin; holdfast volume set data/twin --name heir
+		holdfast volume create data/twin --size 8M
 		await 'holdfast backup run data/heir 2>/dev/null >ran'; cat ran`, "of data/heir is complete")
 	says(`rm -r safe/packs; ! backup verify safe; holdfast backup status`, "heir has no proof")
 	refuses("backup delete repo $(backup list repo | awk 'NR == 2 { print $1 }')", "last good backup")

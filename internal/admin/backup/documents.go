@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/backup/repo"
+	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/base/named"
@@ -83,7 +84,7 @@ func (n Node) TakeConfiguration(ctx context.Context, r *repo.Repository) (repo.B
 	cfg := exported.GetConfiguration()
 	q := repo.Request{Documents: map[string][]byte{configurationDocument: config.Export(cfg)}}
 	q.Name, q.Taken = "cluster:"+cfg.GetCluster().GetName(), n.Now()
-	q.Series = digest(q.Name)
+	q.Series = schedule.Series(q.Name)
 	return r.Backup(ctx, q)
 }
 

@@ -58,9 +58,10 @@ func (n Node) SetSchedule(ctx context.Context, wanted schedule.Schedule) error {
 	old := schedule.Of(s.volumes[0].GetTags())
 	isSame := old != nil && old.Address == wanted.Address && slices.Equal(old.Subjects, wanted.Subjects)
 	if !isSame {
-		wanted.Since, wanted.Good, wanted.Drilled = n.Now(), time.Time{}, time.Time{}
-		wanted.Failure, wanted.Drill, wanted.DrillFailure = "", "", ""
+		wanted.Since = n.Now()
+		wanted.ForgetResults()
 	}
+	wanted.Revision = schedule.NextRevision(s.volumes[0].GetTags(), n.Now())
 	if wanted.DrillDays == 0 {
 		wanted.DrillFailure = ""
 	}
@@ -79,7 +80,11 @@ func (n Node) EndSchedule(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := n.tag(ctx, s, new(schedule.Schedule).Tags()); err != nil {
+	var ended schedule.Schedule
+	if plan.Service() != "" { // its other site must learn of the end
+		ended.Revision = schedule.NextRevision(s.volumes[0].GetTags(), n.Now())
+	}
+	if err := n.tag(ctx, s, ended.Tags()); err != nil {
 		return err
 	}
 	n.dropSnapshots(ctx, plan)
@@ -88,7 +93,7 @@ func (n Node) EndSchedule(ctx context.Context, name string) error {
 
 func (n Node) dropSnapshots(ctx context.Context, old *schedule.Schedule) {
 	if s, err := findSubject(ctx, n.Session, old.Subjects); err == nil {
-		n.deleteSnapshots(ctx, s.group, keptComment(old.Address, s), repo.Backup{})
+		n.deleteSnapshots(ctx, s.group, schedule.KeptComment(old.Address, s.series()), repo.Backup{})
 	}
 }
 
@@ -136,6 +141,9 @@ type scheduledRun struct {
 func (n Node) withSchedule(ctx context.Context, name, tag string, do func(*scheduledRun) error) error {
 	tagged, plan, err := n.findScheduled(ctx, name)
 	if err != nil {
+		return err
+	}
+	if err := n.requireServing(ctx, plan); err != nil {
 		return err
 	}
 	u := &scheduledRun{plan: plan}
@@ -260,28 +268,37 @@ type Status struct {
 	Node, Progress string
 	// Doubt says why the repository does not confirm the newest backup now.
 	Doubt string
+	// StandsByFor is the site that serves the service, and takes its backups; empty: this one does.
+	StandsByFor string
+	// OfOtherSite counts the backups that the repository has from the service's other site.
+	OfOtherSite int
 }
 
 // IsProven also needs the repository's word: a verification by hand leaves the schedule's results as they are.
-func (s Status) IsProven(now time.Time) bool { return s.Doubt == "" && s.Schedule.IsProven(now) }
+func (s Status) IsProven(now time.Time) bool {
+	return s.Doubt == "" && s.StandsByFor == "" && s.Schedule.IsProven(now)
+}
 
-// doubt looks for the newest backup of a schedule in its repository.
-func doubt(ctx context.Context, plan *schedule.Schedule, s *subject) string {
+// askRepository looks for the newest backup of the schedule, and for those of the other site.
+func (s *Status) askRepository(ctx context.Context, series string) {
 	const patience = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	r, err := placeOf(plan).Open(ctx, repo.Options{})
+	r, err := placeOf(s.Schedule).Open(ctx, repo.Options{})
 	var all []repo.Backup
 	if err == nil {
 		all, err = r.List(ctx)
 	}
 	if err != nil {
-		return "this node can't look into the repository: " + sentence(err)
+		s.Doubt = "this node can't look into the repository: " + sentence(err)
+		return
 	}
-	if newest, _ := repo.NewestGood(repo.OfSeries(all, s.series())); newest.Taken.Before(plan.Good) {
-		return "the newest backup is damaged, or has gone: run holdfast backup run"
+	if s.Other.Series != "" {
+		s.OfOtherSite = len(repo.OfSeries(all, s.Other.Series))
 	}
-	return ""
+	if newest, _ := repo.NewestGood(repo.OfSeries(all, series)); newest.Taken.Before(s.Good) && s.StandsByFor == "" {
+		s.Doubt = "the newest backup is damaged, or has gone: run holdfast backup run"
+	}
 }
 
 // Schedules returns those of the cluster's disk groups, and of this machine's own.
@@ -322,7 +339,8 @@ func (n Node) Schedules(ctx context.Context) (all []Status, _ error) {
 	for i, status := range all {
 		if s, err := findSubject(ctx, n.Session, status.Subjects); err == nil {
 			all[i].Progress = n.progressOf(s)
-			all[i].Doubt = doubt(ctx, status.Schedule, s)
+			all[i].StandsByFor, _ = n.standsByFor(ctx, status.Schedule) // in doubt, all troubles are shown
+			all[i].askRepository(ctx, s.series())
 		}
 	}
 	return all, nil

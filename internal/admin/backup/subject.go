@@ -3,8 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/admin"
+	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/base/named"
@@ -103,19 +102,20 @@ func (s *subject) name() string {
 	return cmp.Or(s.service, s.group+"/"+strings.Join(s.volumeNames(), "+"))
 }
 
-// series rests on the volumes' identities. So a restored copy, or the replica at another site, begins a new one.
 func (s *subject) series() string {
 	var ids []string
 	for _, v := range s.volumes {
 		ids = append(ids, v.GetId())
 	}
-	slices.Sort(ids)
-	return digest(ids...)
+	return schedule.Series(ids...)
 }
 
-func digest(words ...string) string {
-	sum := sha256.Sum256([]byte(strings.Join(words, "\x00")))
-	return hex.EncodeToString(sum[:12])
+// follows is the series of the service's other site; empty: it has none.
+func (s *subject) follows() string {
+	if plan := schedule.Of(s.volumes[0].GetTags()); plan != nil && s.service != "" {
+		return plan.Other.Series
+	}
+	return ""
 }
 
 // sharedGroup returns nil unless the cluster has that disk group. It also names this node.

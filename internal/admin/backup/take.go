@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/backup/repo"
+	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/base/named"
 	"github.com/holdfast-ha/holdfast/internal/base/states"
@@ -95,11 +96,7 @@ func (n Node) take(ctx context.Context, r *repo.Repository, s *subject, o TakeOp
 }
 
 // comment marks the snapshots of one series in one repository.
-func (t *taking) comment() string { return keptComment(t.repository.String(), t.subject) }
-
-func keptComment(address string, s *subject) string {
-	return "kept for the next backup (" + digest(address, s.series()) + ")"
-}
+func (t *taking) comment() string { return schedule.KeptComment(t.repository.String(), t.series()) }
 
 // snapshotsWith returns those of a disk group that have a comment.
 func (n Node) snapshotsWith(ctx context.Context, group, comment string) (own []content, _ error) {
@@ -198,6 +195,7 @@ func (t *taking) send(ctx context.Context, documents map[string][]byte) (repo.Ba
 	}
 	q := repo.Request{Documents: documents, Confirm: func() error { return t.confirm(ctx, fresh) }}
 	q.Series, q.Name, q.Service, q.Taken = t.series(), t.name(), t.service, fresh[0].GetTaken().AsTime()
+	q.Follows = t.follows()
 	for i, c := range fresh {
 		data, err := t.dial(ctx, c.volume)
 		if err != nil {

@@ -31,7 +31,7 @@ type Source struct {
 
 // A Request asks for a backup.
 type Request struct {
-	// Summary needs Series, Name and Taken, and may have Service.
+	// Summary needs Series, Name and Taken, and may have Service and Follows.
 	Summary
 	Sources   []Source
 	Documents map[string][]byte

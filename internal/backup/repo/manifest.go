@@ -20,6 +20,8 @@ const mostPacks = 1 << 26
 type Summary struct {
 	// Series is the identity of what is backed up: one service or set of volumes at one cluster.
 	Series string `json:"series"`
+	// Follows is the series of the same service at its other site, if it has one.
+	Follows string `json:"follows,omitempty"`
 	// Name is that of the series, for people.
 	Name string `json:"name"`
 	// Number orders a series, whatever the clocks say. Two makers may choose the same.

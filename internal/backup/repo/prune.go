@@ -19,7 +19,7 @@ const DefaultMinAge = day
 type Pruning struct {
 	// Keep is zero if all backups stay.
 	Keep Keep
-	// Series are those to which Keep applies. Nil: all.
+	// Series are those to which Keep applies, beside those that they have replaced. Nil: all.
 	Series []string
 	// MinAge keeps all that is younger by the store's clock. So junk pushes nothing out (K7), and a backup that is
 	// under way can end. Safety does not rest on it.
@@ -96,10 +96,12 @@ func (p *pruner) plan(ctx context.Context, q Pruning) error {
 		}
 	}
 	for _, series := range slices.Sorted(maps.Keys(bySeries)) {
-		if q.Series != nil && !slices.Contains(q.Series, series) {
+		heirs := heirsOf(bySeries[series], all)
+		isNamed := func(b Backup) bool { return slices.Contains(q.Series, b.Series) }
+		if q.Series != nil && !slices.Contains(q.Series, series) && !slices.ContainsFunc(heirs, isNamed) {
 			continue
 		}
-		expired := q.Keep.expired(bySeries[series], p.cutoff)
+		expired := q.Keep.expiredBefore(bySeries[series], heirs, p.cutoff)
 		if err := p.checkSuccessor(ctx, bySeries[series], expired, q.DryRun); err != nil {
 			return err
 		}

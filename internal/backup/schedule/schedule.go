@@ -41,6 +41,8 @@ type Schedule struct {
 	DrillDays int
 	// Since is when it has got its address.
 	Since time.Time
+	// Revision rises with each change of the settings above. Of two sites, the one with the higher revision is right.
+	Revision int64
 
 	// Good is the moment of the newest backup against which nothing is known.
 	Good time.Time
@@ -49,6 +51,9 @@ type Schedule struct {
 	// Drilled is when a drill has last passed, and Drill what that has found.
 	Drilled             time.Time
 	Drill, DrillFailure string
+
+	// Other is what the other site of a protected service has last told.
+	Other OtherSite
 }
 
 // Of returns the schedule in a volume's tags; nil: it has none.
@@ -66,7 +71,9 @@ func Of(tags map[string]string) *Schedule {
 		Subjects: strings.Fields(tags["backup.of"]), Address: tags["backup.to"], KeyFile: tags["backup.key-file"],
 		CredentialsFile: tags["backup.credentials-file"], At: tags["backup.at"], TimeZone: tags["backup.time-zone"],
 		Keep: tags["backup.keep"], Bandwidth: bandwidth, DrillDays: drillDays, Since: when("backup.since"),
-		Good: when(TagGood), Failure: tags[TagFailure],
+		Revision: revisionOf(tags),
+		Other:    OtherSite{tags[tagOtherSeries], when(tagOtherGood), when(tagOtherDrilled)},
+		Good:     when(TagGood), Failure: tags[TagFailure],
 		Drilled: when(TagDrilled), Drill: tags[TagDrill], DrillFailure: tags[TagDrillFailure],
 	}
 }
@@ -78,9 +85,25 @@ func (s *Schedule) Tags() map[string]string {
 		"backup.of": strings.Join(s.Subjects, " "), "backup.to": s.Address, "backup.key-file": s.KeyFile,
 		"backup.credentials-file": s.CredentialsFile, "backup.at": s.At, "backup.time-zone": s.TimeZone,
 		"backup.keep": s.Keep, "backup.bandwidth": number(s.Bandwidth), "backup.drill-days": number(int64(s.DrillDays)),
-		"backup.since": Stamp(s.Since), TagGood: Stamp(s.Good), TagFailure: s.Failure,
+		"backup.since": Stamp(s.Since), tagRevision: number(s.Revision), TagGood: Stamp(s.Good), TagFailure: s.Failure,
 		TagDrilled: Stamp(s.Drilled), TagDrill: s.Drill, TagDrillFailure: s.DrillFailure,
+		tagOtherSeries: s.Other.Series, tagOtherGood: Stamp(s.Other.Good), tagOtherDrilled: Stamp(s.Other.Drilled),
 	}
+}
+
+// ForgetResults is for another repository, or other volumes.
+func (s *Schedule) ForgetResults() {
+	s.Good, s.Failure = time.Time{}, ""
+	s.Drilled, s.Drill, s.DrillFailure = time.Time{}, "", ""
+	s.Other = OtherSite{}
+}
+
+// Service is empty if the subjects are volumes.
+func (s *Schedule) Service() string {
+	if len(s.Subjects) != 1 || strings.Contains(s.Subjects[0], "/") {
+		return ""
+	}
+	return s.Subjects[0]
 }
 
 // Files returns those that a node needs to run it.
@@ -131,8 +154,13 @@ func (s *Schedule) IsDue(now time.Time) bool {
 	return s.Good.Before(s.lastTurn(now)) || s.Good.After(now.Add(mostAhead))
 }
 
+// Newest is the moment of the newest good backup of either site.
+func (s *Schedule) Newest() time.Time { return later(s.Good, s.Other.Good) }
+
 // IsOld says whether the newest good backup is too old, or of a time that has not come.
-func (s *Schedule) IsOld(now time.Time) bool { return isOutside(cmp.Or(s.Good, s.Since), now, MostAge) }
+func (s *Schedule) IsOld(now time.Time) bool {
+	return isOutside(cmp.Or(s.Newest(), s.Since), now, MostAge)
+}
 
 // DrillIsDue is asked after a backup.
 func (s *Schedule) DrillIsDue(now time.Time) bool {
@@ -141,17 +169,32 @@ func (s *Schedule) DrillIsDue(now time.Time) bool {
 
 // DrillIsOld says whether the drills have stopped without a failure.
 func (s *Schedule) DrillIsOld(now time.Time) bool {
-	return s.DrillDays > 0 && isOutside(cmp.Or(s.Drilled, s.Since), now, s.drillPause()-day+MostAge)
+	newest := later(s.Drilled, s.Other.Drilled)
+	return s.DrillDays > 0 && isOutside(cmp.Or(newest, s.Since), now, s.mostDrillAge())
+}
+
+// HasBackup says whether this site has made a good backup lately. The other site's may be in a place of its own.
+func (s *Schedule) HasBackup(now time.Time) bool { return !isOutside(s.Good, now, MostAge) }
+
+// HasDrill says whether a drill at this site has passed lately, and none has failed since.
+func (s *Schedule) HasDrill(now time.Time) bool {
+	return s.DrillDays > 0 && s.DrillFailure == "" && !isOutside(s.Drilled, now, s.mostDrillAge())
 }
 
 // IsProven says whether there is a recent backup, and a recent drill that has passed (K9).
-func (s *Schedule) IsProven(now time.Time) bool {
-	hasDrill := s.DrillDays > 0 && !s.Drilled.IsZero() && !s.DrillIsOld(now) && s.DrillFailure == ""
-	return hasDrill && !s.Good.IsZero() && !s.IsOld(now)
-}
+func (s *Schedule) IsProven(now time.Time) bool { return s.HasBackup(now) && s.HasDrill(now) }
+
+func (s *Schedule) mostDrillAge() time.Duration { return s.drillPause() - day + MostAge }
 
 func (s *Schedule) drillPause() time.Duration { return time.Duration(s.DrillDays) * day }
 
 func isOutside(then, now time.Time, most time.Duration) bool {
 	return now.Sub(then) > most || then.Sub(now) > mostAhead
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

@@ -42,7 +42,8 @@ func TestOldAndFutureBackups(t *testing.T) {
 
 func TestTags(t *testing.T) {
 	at := time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
-	s := &Schedule{[]string{"a/b", "a/c"}, "/b", "/k", "/c", "02:00", "UTC", "7d", 100, 7, at, at, "f", at, "d", "e"}
+	s := &Schedule{[]string{"a/b", "a/c"}, "/b", "/k", "/c", "02:00", "UTC", "7d", 100, 7, at, at.UnixMilli() + 1,
+		at, "f", at, "d", "e", OtherSite{"s", at, at}}
 	if again := Of(s.Tags()); !reflect.DeepEqual(again, s) {
 		t.Errorf("it reads again as %+v", again)
 	}

@@ -31,6 +31,9 @@ const (
 // TagEncrypts marks an unfinished encrypted copy. Its value is the identity of the original.
 const TagEncrypts = "encrypts"
 
+// KeptForBackup begins the comment of a snapshot that only saves the next backup some reading.
+const KeptForBackup = "kept for the next backup ("
+
 // FirstBootID is above all raft ids. A coordination point lists a node that has just started under an id from here on.
 const FirstBootID = 1 << 63
 

@@ -11,8 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin/backup"
 	"github.com/holdfast-ha/holdfast/internal/backup/repo"
 	"github.com/holdfast-ha/holdfast/internal/backup/schedule"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
@@ -104,6 +106,7 @@ func (s *settings) apply(a *kit.App, c *cobra.Command, subjects []string) error 
 		if err := n.EndSchedule(ctx, slices.Min(subjects)); err != nil {
 			return err
 		}
+		tellOtherSite(ctx, a, n, subjects)
 		return a.Did(subjects[0], subjects[0]+" gets no more backups; those in its repository stay")
 	}
 	if err := cluster.Ask(ctx, &v1.ExportRequest{HideSecrets: true}, nil); err != nil {
@@ -126,6 +129,7 @@ func (s *settings) apply(a *kit.App, c *cobra.Command, subjects []string) error 
 	if err := n.SetSchedule(ctx, wanted); err != nil {
 		return err
 	}
+	tellOtherSite(ctx, a, n, subjects)
 	needed := s.Address
 	if s.IsBucket() {
 		needed = s.CredentialsFile
@@ -133,6 +137,22 @@ func (s *settings) apply(a *kit.App, c *cobra.Command, subjects []string) error 
 	fmt.Fprintf(a.Err, "each node that may take over needs %s and %s, too\n", s.KeyFile, needed)
 	return a.Did(subjects[0], fmt.Sprintf("%s is backed up to %s daily at %s %s; see holdfast backup status",
 		subjects[0], s.Address, wanted.At, cmp.Or(wanted.TimeZone, "UTC")))
+}
+
+// tellOtherSite does not leave that to clusterd, since the service may move right after the command.
+func tellOtherSite(ctx context.Context, a *kit.App, n backup.Node, subjects []string) {
+	if strings.Contains(subjects[0], "/") {
+		return
+	}
+	n.TellOtherSite(ctx, subjects[0], func(ctx context.Context, site string, request, answer proto.Message) error {
+		there := *a
+		there.Site = site
+		vold, err := there.DialVolumes()
+		if err != nil {
+			return err
+		}
+		return vold.Ask(ctx, request, answer)
+	})
 }
 
 func (s *settings) initializeIfNew(ctx context.Context, a *kit.App) error {

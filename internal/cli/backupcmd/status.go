@@ -45,8 +45,8 @@ func statusCommand(a *kit.App) *cobra.Command {
 func describeSchedule(s backup.Status, now time.Time) *v1.BackupSchedule {
 	return &v1.BackupSchedule{
 		Name: s.Name, Repository: s.Address, At: s.At, TimeZone: s.TimeZone, Keep: s.Keep, Node: s.Node,
-		Newest: stamp(s.Good), Drilled: stamp(s.Drilled), Drill: s.Drill, Proven: s.IsProven(now), Progress: s.Progress,
-		Troubles: troubles(s, now),
+		Newest: stamp(s.Newest()), Drilled: stamp(s.Drilled), Drill: s.Drill, Proven: s.IsProven(now),
+		Progress: s.Progress, Troubles: troubles(s, now),
 	}
 }
 
@@ -55,6 +55,10 @@ func troubles(s backup.Status, now time.Time) (all []string) {
 		if is {
 			all = append(all, text)
 		}
+	}
+	if s.StandsByFor != "" { // its own results are those of an earlier time
+		add(s.Doubt != "", s.Doubt)
+		return all
 	}
 	add(s.Node == "", "no node serves its disk group, so it gets no backup")
 	add(s.IsOld(now), "it has no recent backup")
@@ -69,14 +73,21 @@ func writeSchedule(w io.Writer, s backup.Status, m *v1.BackupSchedule, isFirst b
 	if !isFirst {
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintln(w, s.Name, human.Either(m.GetProven(), "can be restored", "has no proof that it can be restored"))
+	verdict := human.Either(m.GetProven(), "can be restored", "has no proof that it can be restored")
+	if s.StandsByFor != "" {
+		verdict = "is backed up by site " + s.StandsByFor + ", and this one stands by"
+	}
+	fmt.Fprintln(w, s.Name, verdict)
 	pairs := [][2]string{
 		{"Repository", s.Address},
 		{"Schedule", fmt.Sprintf("daily at %s %s; keeps %s", s.At, cmp.Or(s.TimeZone, "UTC"), cmp.Or(s.Keep, "all"))},
 		{"Node", s.Node},
-		{"Newest", cmp.Or(clock(s.Good), "none")},
+		{"Newest", cmp.Or(clock(s.Newest()), "none")},
 		{"Drill", human.Either(s.Drilled.IsZero(), "none has passed", clock(s.Drilled)+": "+s.Drill)},
 		{"Now", s.Progress},
+	}
+	if s.OfOtherSite > 0 {
+		pairs = append(pairs, [2]string{"Other site", human.Count(s.OfOtherSite, "backup") + " in the repository"})
 	}
 	for _, trouble := range m.GetTroubles() {
 		pairs = append(pairs, [2]string{"Trouble", trouble})
@@ -95,7 +106,8 @@ func runCommand(a *kit.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "run SERVICE | GROUP/VOLUME", Short: "Take a turn of a schedule now", Args: kit.Args(1, 1),
 		ValidArgsFunction: a.Complete(kit.GroupNames),
-		Long:              "Verify, back up, prune and drill as the schedule does. Run it on the node that serves the disk group.",
+		Long: `Verify, back up, prune and drill as the schedule does. Run it on the node that serves
+the disk group.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			n, _, err := onNode(a)
 			if err != nil {
@@ -117,9 +129,8 @@ func runCommand(a *kit.App) *cobra.Command {
 
 func drillCommand(a *kit.App) *cobra.Command {
 	return a.WithOutput(&cobra.Command{
-		Use: "drill SERVICE | GROUP/VOLUME", Short: "Prove that the newest backup can be restored", Args: kit.Args(1,
-			1),
-		ValidArgsFunction: a.Complete(kit.GroupNames),
+		Use: "drill SERVICE | GROUP/VOLUME", Short: "Prove that the newest backup can be restored",
+		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
 		Long: `Read all of a schedule's newest backup. Then start the service on it in a sandbox, and
 run its checks. The real service goes on. Run it on the node that serves the disk group.`,
 		RunE: func(c *cobra.Command, args []string) error {

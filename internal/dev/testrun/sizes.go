@@ -199,6 +199,7 @@ var longLabs = map[string]string{
 
 	"TestBackupDemo":         "TestBackupsOfVolumes",
 	"TestBackupsOfAService":  "TestBackupsOfVolumes, and the tests of internal/backup/schedule",
+	"TestBackupsAtTwoSites":  "TestBackupsOfVolumes, and the tests of internal/backup/schedule",
 	"TestFSDemo":             "TestClusterFSKeepsItsParts and TestClusterFSCommands",
 	"TestReplicaDemo":        "TestManualOnSites, and the tests of internal/node/vold",
 	"TestConsole":            "TestBrowser of internal/node/console",

@@ -28,19 +28,25 @@ const (
 )
 
 // A backupTurn is an attempt with one set of settings, so that a corrected schedule is tried at once.
-type backupTurn struct{ volume, address, keyFile, credentialsFile string }
+type backupTurn struct {
+	volume, address, keyFile, credentialsFile string
+	// term is that of the service's replica. So a site that gets the service back does not wait, either.
+	term uint64
+}
 
 // runBackups takes those that are due in the disk groups that this node has imported, one after the other. Each is a
 // process of its own, which keeps keys and buffers out of clusterd, and records its result itself.
 func (n *node) runBackups(ctx context.Context) {
 	ended := map[backupTurn]time.Time{}
 	for retry.Sleep(ctx, judgeEvery/2) == nil {
-		for _, v := range n.importedVolumes(ctx) {
+		storage := n.importedStorage(ctx)
+		for _, v := range storage.Volumes {
 			s := schedule.Of(v.GetTags())
-			if s == nil || !s.IsDue(time.Now()) {
+			if s == nil || !s.IsDue(time.Now()) || !n.servesHere(ctx, storage, s) {
 				continue
 			}
-			turn := backupTurn{v.GetId(), s.Address, s.KeyFile, s.CredentialsFile}
+			term := storage.ReplicaOf(s.Service()).GetTerm()
+			turn := backupTurn{v.GetId(), s.Address, s.KeyFile, s.CredentialsFile, term}
 			if time.Since(ended[turn]) < backupRetry {
 				continue
 			}
@@ -54,13 +60,16 @@ func (n *node) runBackups(ctx context.Context) {
 	}
 }
 
-func (n *node) importedVolumes(ctx context.Context) []*v1.VolumeInfo {
+func (n *node) importedStorage(ctx context.Context) health.Storage {
 	vold := n.voldClient()
 	defer vold.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, proofLimit)
 	defer cancel()
-	found, _ := api.ImportedStorage(ctx, vold, voldURL) // watchStorage reports a vold that is silent
-	return found.Volumes
+	found, err := api.ImportedStorage(ctx, vold, voldURL)
+	if err != nil { // watchStorage reports a vold that is silent
+		return health.Storage{}
+	}
+	return found
 }
 
 func (n *node) runBackup(ctx context.Context, volume string) (said string, _ error) {

@@ -223,6 +223,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	go n.growServices(ctx)
 	go n.runBackups(ctx)
 	go n.watchBackupFiles(ctx)
+	go n.shareBackups(ctx)
 	go n.refillSnapshots(ctx)
 	go n.inspect() // nobody waits for it: it may hang in a file system
 	stops = append(stops, func() {

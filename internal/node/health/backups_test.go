@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,20 @@ func TestBackupConditions(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%+v gives %v", c, got)
+		}
+	}
+}
+
+func TestAStandbyMissesNoBackup(t *testing.T) {
+	start := time.Date(2027, 1, 4, 2, 0, 0, 0, time.UTC)
+	s := schedule.Schedule{Subjects: []string{"shop"}, Address: "/b", DrillDays: 1, Since: start, Failure: "no room"}
+	storage := Storage{
+		Volumes:  []*v1.VolumeInfo{{Group: "shop", Name: "data", Tags: s.Tags()}},
+		Replicas: []*v1.ReplicaInfo{{Group: "shop", Name: "data", Role: "secondary"}},
+	}
+	for _, found := range storage.Raw(start.AddDate(0, 1, 0)) {
+		if strings.HasPrefix(found.GetCode(), "backup-") {
+			t.Errorf("it has %s", found.GetCode())
 		}
 	}
 }

@@ -46,8 +46,9 @@ var (
 		advice: "see holdfast volume key list {diskGroup}; holdfast volume key unlock {name} takes its recovery key",
 		about:  "The node with its disk group can't get its key. Its disks and copies are not to blame."})
 	noRecoveryKey = define(kind{code: "volume-no-recovery-key", level: warns, topic: TopicStorage,
-		text: "the encrypted volume {name} has no recovery key", several: "{count} volumes have no recovery key: {names}",
-		advice: "run holdfast volume key recovery {name}, and store the key outside the cluster"})
+		text:    "the encrypted volume {name} has no recovery key",
+		several: "{count} volumes have no recovery key: {names}",
+		advice:  "run holdfast volume key recovery {name}, and store the key outside the cluster"})
 	volumeDamaged = define(kind{code: "volume-damaged", level: degrades, grave: true, topic: TopicStorage,
 		text: "volume {name} has lost data", detail: "{: why}", several: "{count} volumes have lost data: {names}",
 		advice: showVolume})

@@ -61,7 +61,7 @@ func (s Storage) judged(now time.Time) *judge {
 	}
 	for _, v := range s.Volumes {
 		j.volume(byName[v.GetGroup()], v)
-		j.backups(v)
+		j.backups(s, v)
 	}
 	j.scrubs(s.Volumes)
 	for _, r := range s.Replicas {

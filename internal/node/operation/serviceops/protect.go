@@ -3,7 +3,6 @@ package serviceops
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -155,9 +154,12 @@ func (p *protection) replicate(ctx context.Context) error {
 		return err
 	}
 	// The tags say that the volume has data, which no later creation may format.
-	tags := maps.Clone(m.data.GetTags())
+	tags := withoutBackups(m.data.GetTags()) // the results of this site are not those of the other
 	tags[recipe.TagCopyOf] = m.GetId()
 	if err := p.there.tag(ctx, tags); err != nil {
+		return ofSite(p.site.Name, err)
+	}
+	if err := ShareBackups(ctx, p.vold, p.there.vold, p.name); err != nil {
 		return ofSite(p.site.Name, err)
 	}
 	return ofSite(p.site.Name, operation.Tell(ctx, p.there.vold, &v1.AttachVolumeRequest{Volume: p.volume().Name}))

@@ -135,7 +135,9 @@ func (p *parting) markCopy(ctx context.Context) error {
 	if _, err := p.there.volume().Shared(ctx); err != nil {
 		return ofSite(p.site, err)
 	}
-	return ofSite(p.site, p.there.tag(ctx, map[string]string{recipe.TagCopyOf: m.GetId()}))
+	// A copy that goes stale must not make the newest backups of the service.
+	tags := withoutBackups(map[string]string{recipe.TagCopyOf: m.GetId()})
+	return ofSite(p.site, p.there.tag(ctx, tags))
 }
 
 func (p *parting) unsplit(ctx context.Context) error {
