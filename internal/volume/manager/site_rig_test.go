@@ -19,11 +19,13 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/keywrap"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/zeroing"
@@ -74,6 +76,7 @@ type rigSite struct {
 	// resumeLag is how much later than the records the data path has a table.
 	resumeLag time.Duration
 
+	keys    *rigKeyStore
 	loop    *volsim.Loop
 	path    *datapath.Path
 	disks   map[string]*volsim.Disk
@@ -92,6 +95,7 @@ func (c *country) site(name string, shared bool, disks int) *rigSite {
 		t: c.t, shared: shared, media: map[string]*medium{}, records: map[string]*v1.DiskGroupRecord{},
 		ids: uint64(len(c.sites)+1) << 32,
 	}}
+	s.keys = &rigKeyStore{s: s, down: map[string]bool{}, silent: map[string]bool{}}
 	c.sites = append(c.sites, s)
 	for i := range disks {
 		path := fmt.Sprintf("/d%d", i)
@@ -122,6 +126,7 @@ func (s *rigSite) reboot() {
 	if s.shared {
 		s.node++
 	}
+	s.keys.keyring = map[string]keywrap.Key{}
 	s.startIod(true)
 	s.restartVold()
 }
@@ -153,6 +158,14 @@ func (s *rigSite) startIod(power bool) {
 	})
 }
 
+// keysIfAny leaves out the store where no volume can be encrypted, since the rig's nodes can't send each other keys.
+func (s *rigSite) keysIfAny() KeyStore {
+	if s.c.level < terms.EncryptionLevel {
+		return nil
+	}
+	return s.keys
+}
+
 func (s *rigSite) host() string { return fmt.Sprintf("%s%d", s.name, s.node) }
 
 func (s *rigSite) restartVold() {
@@ -165,6 +178,7 @@ func (s *rigSite) restartVold() {
 		Env:  session.Env{Scheduler: s.Scheduler, Date: s.c.date, NewID: s.newID, Log: slog.New(slog.DiscardHandler)},
 		Host: diskgroup.Host{ID: ondisk.ID{1, s.node}, Name: s.host(), Boot: s.newID()}, InCluster: s.shared,
 		RunDir: "/run", Machine: s.rig, Iod: rigIod{s}, Monitor: s.rig, Peers: lonely{}, Sites: rigSites{s},
+		KeyStore: s.keysIfAny(),
 		Event: func(code, text string) {
 			s.events = append(s.events, code)
 			s.t.Logf("%8.3f %s: %s: %s", s.c.now.Seconds(), s.name, code, text)
@@ -273,9 +287,13 @@ func (s *rigSite) submit(volume string, r block.Request) error {
 	if err != nil {
 		return err
 	}
+	front, err := v.Front()
+	if err != nil {
+		return err
+	}
 	q := &rigRequest{Request: r}
 	q.Owner = q
-	if v.Submit(&q.Request); !s.c.runFor(time.Minute, func() bool { return q.done }) {
+	if front.Submit(&q.Request); !s.c.runFor(time.Minute, func() bool { return q.done }) {
 		if s.iodState().Volume(id) == nil { // its first table was refused, so no user could have reached it
 			return fmt.Errorf("volume %s is not served", volume)
 		}
@@ -432,6 +450,9 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 	case *iodpb.UnexportRequest:
 		v, err := p.Find(q.Volume)
 		delete(s.exports, v)
+		done(err)
+	case *iodpb.UnlockRequest:
+		_, err := p.Unlock(q)
 		done(err)
 	case *iodpb.ReplicateRequest:
 		p.Replicate(q, func(m *iodpb.ReplicateResponse, err error) { reply(m, err) })
