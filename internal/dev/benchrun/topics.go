@@ -57,6 +57,10 @@ var topics = []topic{
 		product + "-jobs loops " + inMemory,
 	}},
 	{"encryption", []string{"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/encryption.sh"}},
+	{"backups", []string{
+		"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/backups.sh",
+		goBench + "Increment -benchtime 1x ./internal/backup/repo",
+	}},
 	{"neighbours", []string{product + "-jobs neighbours"}},
 	{"space", []string{product + "-jobs space"}},
 	{"durable", []string{volbench + "-groups '^nodes$'"}},

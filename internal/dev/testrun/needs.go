@@ -116,6 +116,7 @@ var peers = []need{
 	{"patroni", "patroni python3-etcd"},
 	{"etcd", "etcd-server"},
 	{"nbdkit", "nbdkit"},
+	{"restic", "restic"},
 	{"nbdfuse", "libnbd-bin"},
 	{"glusterd", "glusterfs-server"},
 	{"mfsmaster", "moosefs-master"},
