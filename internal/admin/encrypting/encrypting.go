@@ -114,9 +114,10 @@ func (j *Job) round(ctx context.Context) (snapshot string, copied int64, _ error
 	if err != nil {
 		return "", 0, err
 	}
+	name := fmt.Sprintf("%.38s.encrypting-%d", j.name, j.Now().UnixMilli()) // a name has at most 63 bytes
 	q := &v1.CreateSnapshotsRequest{
 		Group: j.group, Sources: &v1.SnapshotSources{Volumes: []string{j.name}}, ReadOnly: true, Comment: comment,
-		Label: fmt.Sprint("encrypting-", j.Now().UnixMilli()), NoFreeze: true, // the last one has no users
+		Names: map[string]string{j.name: name}, NoFreeze: true, // the last one has no users
 	}
 	taken, err := operation.Ask[v1.CreateSnapshotsResponse](ctx, j.Volumes, q)
 	if err != nil {

@@ -127,3 +127,34 @@ func TestUnfinishedCopyHasNoUsers(t *testing.T) {
 	k.must(err)
 	refuses(k.host, "unfinished copy", k.volumes.Attach, &v1.AttachVolumeRequest{Volume: "g/v.encrypting"})
 }
+
+// The copy must not take back what was done to the volume meanwhile.
+func TestOutdatedCopyReplacesNothing(t *testing.T) {
+	k := newKeyHost(t)
+	k.create(encrypted("v", 1))
+	changes := []func(){
+		func() { do(k.host, k.keys.Rotate, &v1.RotateVolumeKeyRequest{Volume: "g/v"}) },
+		func() { do(k.host, k.volumes.AddMirror, &v1.AddMirrorRequest{Volume: "g/v"}) },
+	}
+	for _, change := range changes {
+		_, err := k.encrypt(false, func(q proto.Message) error {
+			if _, ends := q.(*v1.FinishEncryptedCopyRequest); ends {
+				change()
+			}
+			return nil
+		})
+		_, again := k.encrypt(true, nil)
+		for _, err := range []error{err, again} {
+			if err == nil || !strings.Contains(err.Error(), "holdfast volume delete g/v.encrypting") {
+				t.Fatalf("UNSAFE: %v", err)
+			}
+		}
+		do(k.host, k.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "g/v.encrypting", Purge: true, Force: true})
+	}
+	_, err := k.encrypt(false, nil)
+	k.must(err)
+	k.expect("v", readMarker("0 4M"))
+	if plexes := k.volume("g/v").Plexes; len(plexes) != 2 {
+		t.Errorf("the plexes: %v", plexes)
+	}
+}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -35,6 +37,31 @@ func encryptedCopyOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
 	return nil
 }
 
+// tagModel of a copy has [modelOf] its original, as of the copy's beginning.
+const tagModel = "encrypts-like"
+
+// modelOf a volume sums up all that its copy takes from it at the beginning, and can't follow afterwards.
+func modelOf(c *recordpb.Group, v *recordpb.Volume) string {
+	like := layout.Like(c, v, "", 0)
+	sum := sha256.New()
+	fmt.Fprintln(sum, like.NoChecksums, like.Rules.Mirrors, v.Rules.GetLayout(), v.Rules.GetColumns())
+	for _, w := range v.Encryption.GetWrappings() {
+		if w.Way != terms.WayRecovery { // the copy gets its own
+			fmt.Fprintf(sum, "%s %x\n", w.Way, w.Box)
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:12])
+}
+
+// checkModel refuses a copy that would take back a change of its original: a new mirror, or the end of an old secret.
+func checkModel(c *recordpb.Group, v, fresh *recordpb.Volume) error {
+	if fresh.Tags[tagModel] == modelOf(c, v) {
+		return nil
+	}
+	return refused("volume %s has got other mirrors, another layout or other ways to unlock it since its copy began: "+
+		"run holdfast volume delete %s/%s --purge, and repeat this", v.Name, c.Name, fresh.Name)
+}
+
 func checkCopyable(c *recordpb.Group, v *recordpb.Volume) error {
 	switch log := layout.LogOf(c, v); {
 	case records.RoleOf(v) != "":
@@ -63,12 +90,16 @@ func (s keyService) BeginCopy(
 	}
 	group := g.Config().Name
 	if begun := encryptedCopyOf(g.Config(), v); begun != nil {
+		if err := checkModel(g.Config(), v, begun); err != nil {
+			return nil, err
+		}
 		if len(q.Unlock) > 0 && !slices.Equal(q.Unlock, unlocking.Ways(begun.Encryption)) {
 			return nil, refused("the copy %s/%s has other ways to unlock it: leave --unlock out, or delete the copy",
 				group, begun.Name)
 		}
 		return &v1.BeginEncryptedCopyResponse{Copy: group + "/" + begun.Name}, nil
 	}
+	model := modelOf(g.Config(), v) // before the key commands run, and others may change the volume
 	wish := &v1.NewEncryption{Unlock: q.Unlock, SectorSize: layout.BlockSize(g.Config(), v)}
 	if len(wish.Unlock) == 0 {
 		wish.Unlock = unlocking.Ways(v.Encryption)
@@ -86,7 +117,7 @@ func (s keyService) BeginCopy(
 		name = layout.FreeName(next, v.Name, "encrypting")
 		spec := layout.Like(next, v, name, v.Length)
 		spec.Rules = proto.CloneOf(cmp.Or(v.Rules, spec.Rules))
-		spec.Tags = map[string]string{terms.TagEncrypts: hex.EncodeToString(v.Id)}
+		spec.Tags = map[string]string{terms.TagEncrypts: hex.EncodeToString(v.Id), tagModel: model}
 		fresh, err := layout.Create(g.Allocatable(next, nil), spec, s.newID)
 		if err != nil {
 			return refused("the copy of %s needs as much room as the volume: %v", v.Name, err)
@@ -141,8 +172,15 @@ func (s keyService) FinishCopy(
 }
 
 func checkReplaceable(c *recordpb.Group, v, fresh, snapshot *recordpb.Volume) error {
-	if err := checkCopyable(c, v); err != nil {
+	if err := cmp.Or(checkCopyable(c, v), checkModel(c, v, fresh)); err != nil {
 		return err
+	}
+	isBehind := func(p *recordpb.Plex) bool { return p.State != records.PlexActive }
+	for _, part := range layout.Parts(fresh) {
+		if slices.ContainsFunc(part.Plexes, isBehind) {
+			return refused("a mirror of the copy is not complete: repeat this when holdfast volume show %s/%s calls "+
+				"it healthy", c.Name, fresh.Name)
+		}
 	}
 	if !bytes.Equal(snapshot.GetSnapshot().GetSource(), v.Id) || snapshot.Length != v.Length ||
 		fresh.Length != v.Length || v.Tracking.GetFill() != nil || fresh.Binding != nil {
