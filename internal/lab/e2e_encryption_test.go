@@ -83,6 +83,14 @@ func TestEncryptedClusterFS(t *testing.T) {
 		holdfast disk init --create 500M d1; holdfast dg create vault --shared --level 4 d1 n2:$PWD/d2
 		holdfast fs create vault/home --size 300M --mirrors 2 --mount /run/home --encrypt
 		printf 'Miller%s\n' HasMeasles >/run/home/note; sync /run/home/note`, "HFRK1-")
+
+	t.Log("the server does not follow the master to a node without the key")
+	const keys = "/var/lib/holdfast/volumes/keys.pem"
+	r.says("n2", "cp "+keys+" keys.pem; echo damaged >"+keys+"; holdfast dg master vault --to n2")
+	r.says("n1", "until grep -rqsD skip 'the server stays here' "+r.Dir()+"/nodes/n1; do sleep 0.2; done")
+	r.says("n1", "date >/run/home/later; sync /run/home/later")
+	r.says("n2", "cat keys.pem >"+keys)
+
 	r.killAll("n1")
 	r.says("n3", "cat /run/home/note; if grep -l MillerHasMeasles d1 d2; then exit 1; fi", "MillerHasMeasles")
 }

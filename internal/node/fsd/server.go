@@ -281,10 +281,13 @@ func (s *serverDaemon) awaitOtherMaster(ctx context.Context) (session uint64) {
 		switch {
 		case other == nil, other.GetId() == s.order.Session, other.GetFailed(), other.GetEnding() != "":
 			seen = 0
-		case other.GetId() == seen:
-			return seen
-		default:
+		case other.GetId() != seen:
 			seen = other.GetId()
+		case s.volume.opensAt(ctx, other.GetNode()):
+			return seen
+		default: // this node may be the last one with the key
+			s.Log.Warn("the server stays here: the master can't unlock the volume", "master", other.GetNode())
+			pause(ctx, keysAgain)
 		}
 	}
 	return 0

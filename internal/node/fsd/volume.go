@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,9 @@ import (
 // voldLimit is for each call. vold waits out passing causes until a second before it.
 const voldLimit = 6 * time.Second
 
+// keysLimit is longer than a key command may take. keysAgain is the pause before the nodes run theirs again.
+const keysLimit, keysAgain = 30 * time.Second, 10 * time.Second
+
 // volume is a server's way to its volume. The disk group lets one node write it, and shuts the one before out.
 type volume struct {
 	name    string
@@ -26,6 +30,7 @@ type volume struct {
 	groups  apiclient.DiskGroupService
 	// snapshots reaches the disk group's master.
 	snapshots apiclient.SnapshotService
+	keys      apiclient.VolumeKeyService
 }
 
 func newVolume(d *daemon) *volume {
@@ -34,6 +39,7 @@ func newVolume(d *daemon) *volume {
 	return &volume{
 		d.Volume, apiclient.NewVolumeService(client, url, audit.AsAgent),
 		apiclient.NewDiskGroupService(client, url, audit.AsAgent), apiclient.NewSnapshotService(client, url),
+		apiclient.NewVolumeKeyService(client, url),
 	}
 }
 
@@ -90,4 +96,22 @@ func (v *volume) master(ctx context.Context) string {
 		}
 	}
 	return ""
+}
+
+// opensAt reports whether another node is known to need no key for the volume, or to get it.
+func (v *volume) opensAt(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, keysLimit)
+	defer cancel()
+	group, _, _ := strings.Cut(v.name, "/")
+	r, err := v.keys.List(ctx, &v1.ListVolumeKeysRequest{Group: group})
+	if err != nil {
+		return connect.CodeOf(err) == connect.CodeUnimplemented // that release has no encryption
+	}
+	unlocks := func(p *v1.UnlockProof) bool { return p.GetNode() == node && p.GetObstacle() == "" }
+	for _, encrypted := range r.GetVolumes() {
+		if encrypted.GetVolume() == v.name {
+			return slices.ContainsFunc(encrypted.GetNodes(), unlocks)
+		}
+	}
+	return true
 }

@@ -67,6 +67,14 @@ func TestEncryptedReplica(t *testing.T) {
 	east.settles()
 	east.until("the bunker is synchronous", func() bool { return east.replica().Bunkers[0].Synchronous })
 
+	westKeys.command("server", serverAway)
+	westKeys.boot()
+	west.answersAt(west.identity.Listen)
+	east.settles()
+	migrate := &v1.MigrateReplicaRequest{Group: "g", Site: "west"}
+	refuses(east.host, "site west: volume g/w is locked", east.replicas.Migrate, migrate)
+	westKeys.command("server", printsOther)
+
 	do(east.host, east.replicas.Pause, &v1.PauseReplicaRequest{Group: "g", Site: "west"})
 	east.expect("v", writeMarker("4M 2M"), "flush")
 	east.die()

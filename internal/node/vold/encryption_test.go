@@ -411,6 +411,13 @@ func TestStandbyMustUnlock(t *testing.T) {
 	n2.command("next", printsOther)
 	do(n1.host, n1.keys.Rotate, rotate)
 
+	n2.command("next", serverAway)
+	do(n1.host, n1.volumes.Attach, &v1.AttachVolumeRequest{Volume: "g/v"})
+	move := &v1.SetMasterRequest{Group: "g", Node: "n2"}
+	refuses(n1.host, "node n2 can't unlock volume g/v", n1.groups.SetMaster, move)
+	do(n1.host, n1.volumes.Detach, &v1.DetachVolumeRequest{Volume: "g/v"})
+	n2.command("next", printsOther)
+
 	n1.command("next", serverAway)
 	n1.boot()
 	n1.isLocked("the key server is away")

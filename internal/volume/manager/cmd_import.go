@@ -276,6 +276,9 @@ func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v
 	case to.Node == s.cluster.Node():
 		return &v1.SetMasterResponse{}, nil
 	}
+	if err := g.checkUnlocksAt(ctx, to.Node); err != nil {
+		return nil, err
+	}
 	if err := g.handOver(ctx, records.ByCaller(ctx, "dg master "+name+" --to "+to.Node)); err != nil {
 		return nil, err
 	}

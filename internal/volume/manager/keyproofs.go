@@ -194,6 +194,29 @@ func (g *group) wrapKey(ctx context.Context, w keyWrapping) (all []*recordpb.Wra
 	return all, notes, nil
 }
 
+// checkUnlocksAt refuses a next master that lacks the key of a volume whose block device or export would go with it.
+func (g *group) checkUnlocksAt(ctx context.Context, node string) error {
+	var names []string
+	var trials []*recordpb.Encryption
+	for _, v := range g.Config().Volumes {
+		if v.Encryption != nil && !v.Stopped && (v.Attached || len(v.Listeners) > 0) {
+			names, trials = append(names, v.Name), append(trials, v.Encryption)
+		}
+	}
+	if len(trials) == 0 {
+		return nil
+	}
+	for _, a := range g.m.offerKeys(ctx, trials) {
+		for i, name := range names {
+			if obstacle := a.obstacle(i); a.node == node && obstacle != "" {
+				return refused("node %s can't unlock volume %s/%s: %s; repair that, or detach and unexport the volume",
+					node, g.Config().Name, name, obstacle)
+			}
+		}
+	}
+	return nil
+}
+
 // firstObstacle among so many trials.
 func (a keyAnswer) firstObstacle(trials int) string {
 	if a.err != nil {

@@ -54,6 +54,8 @@ const (
 	SiteServiceRehearseMigrateProcedure = "/holdfast.site.v1.SiteService/RehearseMigrate"
 	// SiteServiceMountsProcedure is the fully-qualified name of the SiteService's Mounts RPC.
 	SiteServiceMountsProcedure = "/holdfast.site.v1.SiteService/Mounts"
+	// SiteServiceOpenKeysProcedure is the fully-qualified name of the SiteService's OpenKeys RPC.
+	SiteServiceOpenKeysProcedure = "/holdfast.site.v1.SiteService/OpenKeys"
 	// SiteServicePromotedProcedure is the fully-qualified name of the SiteService's Promoted RPC.
 	SiteServicePromotedProcedure = "/holdfast.site.v1.SiteService/Promoted"
 	// SiteServiceResumeProcedure is the fully-qualified name of the SiteService's Resume RPC.
@@ -82,6 +84,8 @@ type SiteServiceClient interface {
 	RehearseMigrate(context.Context, *connect.Request[RehearseMigrateRequest]) (*connect.Response[MigrateResponse], error)
 	// Mounts says what has the replica's volumes in memory at the site, before a role moves.
 	Mounts(context.Context, *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error)
+	// OpenKeys fails unless the site has the keys of the replica's volumes now, before a role moves.
+	OpenKeys(context.Context, *connect.Request[OpenKeysRequest]) (*connect.Response[OpenKeysResponse], error)
 	// Promoted returns when the block devices of the site that has just got the role can be written.
 	Promoted(context.Context, *connect.Request[PromotedRequest]) (*connect.Response[PromotedResponse], error)
 	// Resume ends the pause that the site has ordered for its link with the caller.
@@ -161,6 +165,12 @@ func NewSiteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(siteServiceMethods.ByName("Mounts")),
 			connect.WithClientOptions(opts...),
 		),
+		openKeys: connect.NewClient[OpenKeysRequest, OpenKeysResponse](
+			httpClient,
+			baseURL+SiteServiceOpenKeysProcedure,
+			connect.WithSchema(siteServiceMethods.ByName("OpenKeys")),
+			connect.WithClientOptions(opts...),
+		),
 		promoted: connect.NewClient[PromotedRequest, PromotedResponse](
 			httpClient,
 			baseURL+SiteServicePromotedProcedure,
@@ -194,6 +204,7 @@ type siteServiceClient struct {
 	migrate         *connect.Client[MigrateRequest, MigrateResponse]
 	rehearseMigrate *connect.Client[RehearseMigrateRequest, MigrateResponse]
 	mounts          *connect.Client[MountsRequest, MountsResponse]
+	openKeys        *connect.Client[OpenKeysRequest, OpenKeysResponse]
 	promoted        *connect.Client[PromotedRequest, PromotedResponse]
 	resume          *connect.Client[ResumeRequest, ResumeResponse]
 	digest          *connect.Client[DigestRequest, DigestResponse]
@@ -249,6 +260,11 @@ func (c *siteServiceClient) Mounts(ctx context.Context, req *connect.Request[Mou
 	return c.mounts.CallUnary(ctx, req)
 }
 
+// OpenKeys calls holdfast.site.v1.SiteService.OpenKeys.
+func (c *siteServiceClient) OpenKeys(ctx context.Context, req *connect.Request[OpenKeysRequest]) (*connect.Response[OpenKeysResponse], error) {
+	return c.openKeys.CallUnary(ctx, req)
+}
+
 // Promoted calls holdfast.site.v1.SiteService.Promoted.
 func (c *siteServiceClient) Promoted(ctx context.Context, req *connect.Request[PromotedRequest]) (*connect.Response[PromotedResponse], error) {
 	return c.promoted.CallUnary(ctx, req)
@@ -284,6 +300,8 @@ type SiteServiceHandler interface {
 	RehearseMigrate(context.Context, *connect.Request[RehearseMigrateRequest]) (*connect.Response[MigrateResponse], error)
 	// Mounts says what has the replica's volumes in memory at the site, before a role moves.
 	Mounts(context.Context, *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error)
+	// OpenKeys fails unless the site has the keys of the replica's volumes now, before a role moves.
+	OpenKeys(context.Context, *connect.Request[OpenKeysRequest]) (*connect.Response[OpenKeysResponse], error)
 	// Promoted returns when the block devices of the site that has just got the role can be written.
 	Promoted(context.Context, *connect.Request[PromotedRequest]) (*connect.Response[PromotedResponse], error)
 	// Resume ends the pause that the site has ordered for its link with the caller.
@@ -359,6 +377,12 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(siteServiceMethods.ByName("Mounts")),
 		connect.WithHandlerOptions(opts...),
 	)
+	siteServiceOpenKeysHandler := connect.NewUnaryHandler(
+		SiteServiceOpenKeysProcedure,
+		svc.OpenKeys,
+		connect.WithSchema(siteServiceMethods.ByName("OpenKeys")),
+		connect.WithHandlerOptions(opts...),
+	)
 	siteServicePromotedHandler := connect.NewUnaryHandler(
 		SiteServicePromotedProcedure,
 		svc.Promoted,
@@ -399,6 +423,8 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 			siteServiceRehearseMigrateHandler.ServeHTTP(w, r)
 		case SiteServiceMountsProcedure:
 			siteServiceMountsHandler.ServeHTTP(w, r)
+		case SiteServiceOpenKeysProcedure:
+			siteServiceOpenKeysHandler.ServeHTTP(w, r)
 		case SiteServicePromotedProcedure:
 			siteServicePromotedHandler.ServeHTTP(w, r)
 		case SiteServiceResumeProcedure:
@@ -452,6 +478,10 @@ func (UnimplementedSiteServiceHandler) RehearseMigrate(context.Context, *connect
 
 func (UnimplementedSiteServiceHandler) Mounts(context.Context, *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.site.v1.SiteService.Mounts is not implemented"))
+}
+
+func (UnimplementedSiteServiceHandler) OpenKeys(context.Context, *connect.Request[OpenKeysRequest]) (*connect.Response[OpenKeysResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.site.v1.SiteService.OpenKeys is not implemented"))
 }
 
 func (UnimplementedSiteServiceHandler) Promoted(context.Context, *connect.Request[PromotedRequest]) (*connect.Response[PromotedResponse], error) {

@@ -1569,6 +1569,86 @@ func (x *MountsResponse) GetUsers() string {
 	return ""
 }
 
+type OpenKeysRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenKeysRequest) Reset() {
+	*x = OpenKeysRequest{}
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenKeysRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenKeysRequest) ProtoMessage() {}
+
+func (x *OpenKeysRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenKeysRequest.ProtoReflect.Descriptor instead.
+func (*OpenKeysRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *OpenKeysRequest) GetReplica() []byte {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
+type OpenKeysResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenKeysResponse) Reset() {
+	*x = OpenKeysResponse{}
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenKeysResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenKeysResponse) ProtoMessage() {}
+
+func (x *OpenKeysResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenKeysResponse.ProtoReflect.Descriptor instead.
+func (*OpenKeysResponse) Descriptor() ([]byte, []int) {
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{27}
+}
+
 type PromotedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replica       []byte                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
@@ -1578,7 +1658,7 @@ type PromotedRequest struct {
 
 func (x *PromotedRequest) Reset() {
 	*x = PromotedRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1670,7 @@ func (x *PromotedRequest) String() string {
 func (*PromotedRequest) ProtoMessage() {}
 
 func (x *PromotedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +1683,7 @@ func (x *PromotedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotedRequest.ProtoReflect.Descriptor instead.
 func (*PromotedRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PromotedRequest) GetReplica() []byte {
@@ -1621,7 +1701,7 @@ type PromotedResponse struct {
 
 func (x *PromotedResponse) Reset() {
 	*x = PromotedResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[27]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1713,7 @@ func (x *PromotedResponse) String() string {
 func (*PromotedResponse) ProtoMessage() {}
 
 func (x *PromotedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[27]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1726,7 @@ func (x *PromotedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotedResponse.ProtoReflect.Descriptor instead.
 func (*PromotedResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{29}
 }
 
 var File_internal_volume_sitepb_site_proto protoreflect.FileDescriptor
@@ -1758,13 +1838,16 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"&\n" +
 	"\x0eMountsResponse\x12\x14\n" +
 	"\x05users\x18\x01 \x01(\tR\x05users\"+\n" +
+	"\x0fOpenKeysRequest\x12\x18\n" +
+	"\areplica\x18\x01 \x01(\fR\areplica\"\x12\n" +
+	"\x10OpenKeysResponse\"+\n" +
 	"\x0fPromotedRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"\x12\n" +
 	"\x10PromotedResponse*P\n" +
 	"\bStanding\x12\x18\n" +
 	"\x14STANDING_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTANDING_MEMBER\x10\x01\x12\x15\n" +
-	"\x11STANDING_STRANGER\x10\x022\x8c\b\n" +
+	"\x11STANDING_STRANGER\x10\x022\xdf\b\n" +
 	"\vSiteService\x12E\n" +
 	"\x04Pair\x12\x1d.holdfast.site.v1.PairRequest\x1a\x1e.holdfast.site.v1.PairResponse\x12K\n" +
 	"\x06Unpair\x12\x1f.holdfast.site.v1.UnpairRequest\x1a .holdfast.site.v1.UnpairResponse\x12H\n" +
@@ -1777,6 +1860,7 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\aMigrate\x12 .holdfast.site.v1.MigrateRequest\x1a!.holdfast.site.v1.MigrateResponse\x12^\n" +
 	"\x0fRehearseMigrate\x12(.holdfast.site.v1.RehearseMigrateRequest\x1a!.holdfast.site.v1.MigrateResponse\x12K\n" +
 	"\x06Mounts\x12\x1f.holdfast.site.v1.MountsRequest\x1a .holdfast.site.v1.MountsResponse\x12Q\n" +
+	"\bOpenKeys\x12!.holdfast.site.v1.OpenKeysRequest\x1a\".holdfast.site.v1.OpenKeysResponse\x12Q\n" +
 	"\bPromoted\x12!.holdfast.site.v1.PromotedRequest\x1a\".holdfast.site.v1.PromotedResponse\x12K\n" +
 	"\x06Resume\x12\x1f.holdfast.site.v1.ResumeRequest\x1a .holdfast.site.v1.ResumeResponse\x12K\n" +
 	"\x06Digest\x12\x1f.holdfast.site.v1.DigestRequest\x1a .holdfast.site.v1.DigestResponseB8Z6github.com/holdfast-ha/holdfast/internal/volume/sitepbb\x06proto3"
@@ -1794,7 +1878,7 @@ func file_internal_volume_sitepb_site_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_sitepb_site_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(Standing)(0),                  // 0: holdfast.site.v1.Standing
 	(*Card)(nil),                   // 1: holdfast.site.v1.Card
@@ -1823,12 +1907,14 @@ var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(*DigestResponse)(nil),         // 24: holdfast.site.v1.DigestResponse
 	(*MountsRequest)(nil),          // 25: holdfast.site.v1.MountsRequest
 	(*MountsResponse)(nil),         // 26: holdfast.site.v1.MountsResponse
-	(*PromotedRequest)(nil),        // 27: holdfast.site.v1.PromotedRequest
-	(*PromotedResponse)(nil),       // 28: holdfast.site.v1.PromotedResponse
-	(*replicapb.Config)(nil),       // 29: holdfast.replica.v1.Config
-	(*messages.VolumeRules)(nil),   // 30: holdfast.v1.VolumeRules
-	(*recordpb.Encryption)(nil),    // 31: holdfast.record.v1.Encryption
-	(*replicapb.Member)(nil),       // 32: holdfast.replica.v1.Member
+	(*OpenKeysRequest)(nil),        // 27: holdfast.site.v1.OpenKeysRequest
+	(*OpenKeysResponse)(nil),       // 28: holdfast.site.v1.OpenKeysResponse
+	(*PromotedRequest)(nil),        // 29: holdfast.site.v1.PromotedRequest
+	(*PromotedResponse)(nil),       // 30: holdfast.site.v1.PromotedResponse
+	(*replicapb.Config)(nil),       // 31: holdfast.replica.v1.Config
+	(*messages.VolumeRules)(nil),   // 32: holdfast.v1.VolumeRules
+	(*recordpb.Encryption)(nil),    // 33: holdfast.record.v1.Encryption
+	(*replicapb.Member)(nil),       // 34: holdfast.replica.v1.Member
 }
 var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 0: holdfast.site.v1.Token.site:type_name -> holdfast.site.v1.Card
@@ -1836,15 +1922,15 @@ var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 2: holdfast.site.v1.PairResponse.site:type_name -> holdfast.site.v1.Card
 	1,  // 3: holdfast.site.v1.GreetRequest.site:type_name -> holdfast.site.v1.Card
 	1,  // 4: holdfast.site.v1.GreetResponse.site:type_name -> holdfast.site.v1.Card
-	29, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
-	30, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
-	30, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
+	31, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
+	32, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
+	32, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
 	11, // 8: holdfast.site.v1.EnlistRequest.keys:type_name -> holdfast.site.v1.VolumeKey
-	31, // 9: holdfast.site.v1.VolumeKey.encryption:type_name -> holdfast.record.v1.Encryption
+	33, // 9: holdfast.site.v1.VolumeKey.encryption:type_name -> holdfast.record.v1.Encryption
 	0,  // 10: holdfast.site.v1.MembershipResponse.standing:type_name -> holdfast.site.v1.Standing
-	32, // 11: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
+	34, // 11: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
 	13, // 12: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
-	29, // 13: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
+	31, // 13: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
 	11, // 14: holdfast.site.v1.FitRequest.keys:type_name -> holdfast.site.v1.VolumeKey
 	18, // 15: holdfast.site.v1.RehearseMigrateRequest.migrate:type_name -> holdfast.site.v1.MigrateRequest
 	3,  // 16: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
@@ -1857,24 +1943,26 @@ var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	18, // 23: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
 	19, // 24: holdfast.site.v1.SiteService.RehearseMigrate:input_type -> holdfast.site.v1.RehearseMigrateRequest
 	25, // 25: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
-	27, // 26: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
-	21, // 27: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
-	23, // 28: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
-	4,  // 29: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
-	6,  // 30: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
-	8,  // 31: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
-	10, // 32: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
-	13, // 33: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
-	15, // 34: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
-	17, // 35: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
-	20, // 36: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
-	20, // 37: holdfast.site.v1.SiteService.RehearseMigrate:output_type -> holdfast.site.v1.MigrateResponse
-	26, // 38: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
-	28, // 39: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
-	22, // 40: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
-	24, // 41: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
-	29, // [29:42] is the sub-list for method output_type
-	16, // [16:29] is the sub-list for method input_type
+	27, // 26: holdfast.site.v1.SiteService.OpenKeys:input_type -> holdfast.site.v1.OpenKeysRequest
+	29, // 27: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
+	21, // 28: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
+	23, // 29: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
+	4,  // 30: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
+	6,  // 31: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
+	8,  // 32: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
+	10, // 33: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
+	13, // 34: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
+	15, // 35: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
+	17, // 36: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
+	20, // 37: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
+	20, // 38: holdfast.site.v1.SiteService.RehearseMigrate:output_type -> holdfast.site.v1.MigrateResponse
+	26, // 39: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
+	28, // 40: holdfast.site.v1.SiteService.OpenKeys:output_type -> holdfast.site.v1.OpenKeysResponse
+	30, // 41: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
+	22, // 42: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
+	24, // 43: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
+	30, // [30:44] is the sub-list for method output_type
+	16, // [16:30] is the sub-list for method input_type
 	16, // [16:16] is the sub-list for extension type_name
 	16, // [16:16] is the sub-list for extension extendee
 	0,  // [0:16] is the sub-list for field type_name
@@ -1891,7 +1979,7 @@ func file_internal_volume_sitepb_site_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_sitepb_site_proto_rawDesc), len(file_internal_volume_sitepb_site_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

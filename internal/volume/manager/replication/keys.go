@@ -85,6 +85,35 @@ func (g *Group) wrapSent(
 	return all, nil
 }
 
+// openKeysAt a site that is to get the role. It keeps them, so its key server may fail in the next moment.
+func (r Replica) openKeysAt(ctx context.Context, to *replicapb.Member) error {
+	if !layout.ReplicatesEncrypted(r.Config()) {
+		return nil
+	}
+	q := &sitepb.OpenKeysRequest{Replica: r.Config().GetId()}
+	if _, err := askMember[*sitepb.OpenKeysResponse](ctx, r, to, q); err != nil {
+		return refused("replica %s keeps its Primary, or nobody could use its volumes: %v", r, err)
+	}
+	return nil
+}
+
+func (v siteCall) OpenKeys(ctx context.Context, q *sitepb.OpenKeysRequest) (*sitepb.OpenKeysResponse, error) {
+	r, _, err := v.replica(q.Replica)
+	if err != nil {
+		return nil, err
+	}
+	for _, volume := range r.Bound() {
+		key, err := r.g.Keys.OpenKey(ctx, volume)
+		if err != nil {
+			return nil, err
+		}
+		if key != nil {
+			clear(key[:])
+		}
+	}
+	return &sitepb.OpenKeysResponse{}, nil
+}
+
 // knownKey returns a record by which this site can unlock a key, or nil. A deleted volume may go at any moment.
 func knownKey(c *recordpb.Group, check []byte) *recordpb.Encryption {
 	for _, e := range layout.EncryptionsWith(c, check) {

@@ -100,6 +100,9 @@ func (r Replica) handOver(ctx context.Context, to *replicapb.Member, dryRun bool
 		return 0, refused("replica %s keeps its Primary, or site %s could damage the data with what it has cached: "+
 			"%s. Unmount there first", r, to.Name, users)
 	}
+	if err := r.openKeysAt(ctx, to); err != nil {
+		return 0, err
+	}
 	release, err := r.claimDevices(ctx, to)
 	if err != nil {
 		return 0, err

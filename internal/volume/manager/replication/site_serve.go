@@ -53,6 +53,7 @@ func (m *Node) DoForSite(
 		calls.Once(v.Pair), calls.Once(v.Unpair), calls.Once(v.Greet), calls.Once(v.Enlist), calls.Once(v.Membership),
 		calls.Once(v.Review), calls.Once(v.Fit),
 		calls.Once(v.Migrate), calls.Once(v.RehearseMigrate), calls.Once(v.Mounts), calls.Once(v.Promoted),
+		calls.Once(v.OpenKeys),
 		calls.Once(v.Resume), calls.Once(v.Digest),
 	} {
 		if c.Takes(q) {
