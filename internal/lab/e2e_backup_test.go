@@ -87,6 +87,9 @@ func TestBackupsOfVolumes(t *testing.T) {
 		await 'holdfast backup run data/heir 2>/dev/null >ran'; cat ran`, "of data/heir is complete")
 	says(`rm -r safe/packs; ! backup verify safe; holdfast backup status`, "heir has no proof")
 	refuses("backup delete repo $(backup list repo | awk 'NR == 2 { print $1 }')", "last good backup")
+
+	t.Log("the kept snapshots give way")
+	says(`holdfast volume resize data/db 80M --fs; holdfast volume detach data/log; holdfast volume delete data/log`)
 }
 
 func TestBackupOfAClusterFS(t *testing.T) {

@@ -101,6 +101,7 @@ func (j *judge) volume(g *v1.DiskGroupInfo, v *v1.VolumeInfo) {
 		if !isSnapshot { // its source is locked, too
 			j.add(volumeLocked, a)
 		}
+	case isSnapshot && strings.HasPrefix(v.GetComment(), terms.KeptForBackup): // without it, the next backup reads all
 	case isSnapshot && (failed || v.GetLost() > 0):
 		j.add(snapshotFailed, a)
 	case failed:

@@ -92,6 +92,7 @@ func cacheTable(g *recordpb.Group, v *recordpb.Volume) *tablepb.Cache {
 	for _, s := range Cached(g, v) {
 		undoes := SourceOf(g, s).Tracking.GetFill().GetUndo() == s.Snapshot.Moment
 		kept := &tablepb.Kept{Moment: s.Snapshot.Moment, Pinned: undoes || Restoring(g, s) || Fallback(s)}
+		kept.GivesWay = GivesWay(g, s)
 		if s.Snapshot.Schedule != "" {
 			scheduled = append(scheduled, kept)
 		} else {

@@ -40,7 +40,7 @@ func (s fileSystemService) Resize(
 		g.resizing = append(g.resizing, id)
 		defer func() { g.resizing = slices.DeleteFunc(g.resizing, func(x string) bool { return x == id }) }()
 	}
-	planned, err := layout.Resize(g.Allocatable(g.Config(), v), v.Name, q.Size)
+	planned, err := layout.Resize(g.Allocatable(layout.AfterGivingWay(g.Config(), v), v), v.Name, q.Size)
 	if err != nil {
 		return nil, err
 	}

@@ -161,6 +161,9 @@ func (s keyService) FinishCopy(
 		if err := g.checkUnchanged(ctx, v, snapshot); err != nil {
 			return err
 		}
+		if err := g.dropKept(ctx, next, v); err != nil {
+			return err
+		}
 		replaceByCopy(next, v, fresh)
 		former = next.Name + "/" + v.Name
 		return nil
@@ -187,7 +190,8 @@ func checkReplaceable(c *recordpb.Group, v, fresh, snapshot *recordpb.Volume) er
 		return stale("volume %s or its copy has changed meanwhile: try again", v.Name)
 	}
 	for _, x := range []*recordpb.Volume{v, fresh} {
-		others := slices.DeleteFunc(layout.SnapshotsOf(c, x), func(s *recordpb.Volume) bool { return s == snapshot })
+		goes := func(s *recordpb.Volume) bool { return s == snapshot || x == v && layout.GivesWay(c, s) }
+		others := slices.DeleteFunc(layout.SnapshotsOf(c, x), goes)
 		if len(others) > 0 {
 			return refused("these snapshots can't go with the new key: %s; delete or dissociate them, and repeat this",
 				records.ShortList(records.VolumeNames(others)))

@@ -137,6 +137,24 @@ func (s volumeService) Largest(_ context.Context, q *v1.LargestVolumeRequest) (*
 // A volumeEdit gets a volume in a copy of the records, and returns what takes its place.
 type volumeEdit func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error)
 
+// apply it to the records of a volume, and return the new ones.
+func (f volumeEdit) apply(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+	i := slices.IndexFunc(next.Volumes, func(x *recordpb.Volume) bool { return string(x.Id) == string(v.Id) })
+	if i < 0 {
+		return nil, notFound("volume %s/%s was deleted meanwhile", next.Name, v.Name)
+	}
+	changed, err := f(next, next.Volumes[i])
+	switch {
+	case err != nil:
+		return nil, err
+	case changed == nil:
+		next.Volumes = slices.Delete(next.Volumes, i, i+1)
+	default:
+		next.Volumes[i] = changed
+	}
+	return changed, nil
+}
+
 // change one volume.
 func (s volumeService) change(
 	ctx context.Context, name, action string, force bool, f volumeEdit,
@@ -147,20 +165,11 @@ func (s volumeService) change(
 	}
 	now := v.Name
 	err = g.Edit(ctx, records.ByCaller(ctx, "volume "+action+" "+v.Name), force, func(next *recordpb.Group) error {
-		i := slices.IndexFunc(next.Volumes, func(x *recordpb.Volume) bool { return string(x.Id) == string(v.Id) })
-		if i < 0 {
-			return notFound("volume %s was deleted meanwhile", name)
+		changed, err := f.apply(next, v)
+		if changed != nil {
+			now = changed.Name
 		}
-		changed, err := f(next, next.Volumes[i])
-		if err != nil {
-			return err
-		}
-		if changed == nil {
-			next.Volumes = slices.Delete(next.Volumes, i, i+1)
-			return nil
-		}
-		next.Volumes[i], now = changed, changed.Name
-		return nil
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -179,21 +188,24 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 	if err := g.CheckNoClusterFS(ctx, v); err != nil {
 		return nil, err
 	}
+	remove := func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+		if err := records.CheckNotInSet(next, v); err != nil {
+			return nil, err
+		}
+		scrub.End(next, v.Name)
+		if !q.Purge {
+			g.keepForUndelete(next, v, records.ByCaller(ctx, ""))
+		}
+		return nil, nil
+	}
+	if err := g.endKeptToDelete(ctx, v, q.Force, remove); err != nil {
+		return nil, err
+	}
 	if !q.Purge { // the log of its last snapshot may still have writes, and is about to go
 		g.m.Within(ctx, calls.LookEvery+deleteTimeout, func() bool { return !g.drainsLog(v.Id) })
 	}
 	defer g.ReclaimDeleted(ctx, v)
-	_, err = s.change(ctx, q.Volume, "delete", q.Force,
-		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			if err := records.CheckNotInSet(next, v); err != nil {
-				return nil, err
-			}
-			scrub.End(next, v.Name)
-			if !q.Purge {
-				g.keepForUndelete(next, v, records.ByCaller(ctx, ""))
-			}
-			return nil, nil
-		})
+	_, err = s.change(ctx, q.Volume, "delete", q.Force, remove)
 	c := g.Config()
 	return &v1.DeleteVolumeResponse{Kept: deletedInfo(c, deletedByID(c.Deleted, v.Id))}, err
 }
@@ -341,21 +353,15 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 		}
 		return &v1.ResizeVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
 	}
+	if err := g.endKeptToShrink(ctx, v, q); err != nil {
+		return nil, err
+	}
 	info, err := s.change(ctx, q.Volume, "resize", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			if v.Binding != nil {
 				return nil, stale("volume %s has joined a replica meanwhile: try again", v.Name)
 			}
-			changed, err := layout.Resize(g.Allocatable(next, v), v.Name, q.Size)
-			if err == nil && changed.Length < v.Length && g.IsClusterFS(v) {
-				return nil, refused("volume %s holds a cluster file system, which never shrinks: copy its files to a "+
-					"smaller one", v.Name)
-			}
-			if err == nil && changed.Length < v.Length && !q.Force {
-				return nil, refused("volume %s would shrink from %s to %s, and the data beyond that would be lost: "+
-					"shrink the file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
-					layout.Bytes(changed.Length))
-			}
+			changed, err := g.resized(next, v, q)
 			if err != nil {
 				return nil, err
 			}
@@ -373,6 +379,21 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			return changed, nil
 		})
 	return &v1.ResizeVolumeResponse{Volume: info}, err
+}
+
+// resized returns the records of a volume with its new size. It changes nothing.
+func (g *group) resized(next *recordpb.Group, v *recordpb.Volume, q *v1.ResizeVolumeRequest) (*recordpb.Volume, error) {
+	changed, err := layout.Resize(g.Allocatable(next, v), v.Name, q.Size)
+	if err == nil && changed.Length < v.Length && g.IsClusterFS(v) {
+		return nil, refused("volume %s holds a cluster file system, which never shrinks: copy its files to a "+
+			"smaller one", v.Name)
+	}
+	if err == nil && changed.Length < v.Length && !q.Force {
+		return nil, refused("volume %s would shrink from %s to %s, and the data beyond that would be lost: "+
+			"shrink the file system first, then repeat this with --force", v.Name, layout.Bytes(v.Length),
+			layout.Bytes(changed.Length))
+	}
+	return changed, err
 }
 
 func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.SetVolumeResponse, error) {

@@ -27,13 +27,17 @@ func (c *cache) evictMoment() error {
 }
 
 // victim is the moment that frees the most, of the source that takes the most. The source comes first, because moments
-// that share all their blocks free nothing one by one. Among equals the table's order decides.
+// that share all their blocks free nothing one by one. Among equals the table's order decides. A moment that gives way
+// goes before all of that.
 func (c *cache) victim() (victim row, found bool) {
 	var candidates []row
 	taken := map[uint64]int64{} // by family
 	for _, kept := range c.volume.table.Cache.Kept {
 		if i := rowIndex(c.rows, kept.Moment); i >= 0 && !kept.Pinned {
 			r := c.rows[i]
+			if kept.GivesWay {
+				return r, true
+			}
 			candidates = append(candidates, r)
 			taken[r.Family] += int64(r.Saved) + int64(r.Written)
 		}

@@ -839,7 +839,9 @@ type Kept struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Moment uint64                 `protobuf:"fixed64,1,opt,name=moment,proto3" json:"moment,omitempty"`
 	// A restore needs its blocks: they are never freed.
-	Pinned        bool `protobuf:"varint,2,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	Pinned bool `protobuf:"varint,2,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	// A full cache breaks it before all others.
+	GivesWay      bool `protobuf:"varint,3,opt,name=gives_way,json=givesWay,proto3" json:"gives_way,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -884,6 +886,13 @@ func (x *Kept) GetMoment() uint64 {
 func (x *Kept) GetPinned() bool {
 	if x != nil {
 		return x.Pinned
+	}
+	return false
+}
+
+func (x *Kept) GetGivesWay() bool {
+	if x != nil {
+		return x.GivesWay
 	}
 	return false
 }
@@ -1884,10 +1893,11 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x05Cache\x12+\n" +
 	"\x04kept\x18\x01 \x03(\v2\x17.holdfast.table.v1.KeptR\x04kept\x12\x14\n" +
 	"\x05grows\x18\x02 \x01(\bR\x05grows\x12\x12\n" +
-	"\x04goal\x18\x03 \x01(\x03R\x04goal\"6\n" +
+	"\x04goal\x18\x03 \x01(\x03R\x04goal\"S\n" +
 	"\x04Kept\x12\x16\n" +
 	"\x06moment\x18\x01 \x01(\x06R\x06moment\x12\x16\n" +
-	"\x06pinned\x18\x02 \x01(\bR\x06pinned\"P\n" +
+	"\x06pinned\x18\x02 \x01(\bR\x06pinned\x12\x1b\n" +
+	"\tgives_way\x18\x03 \x01(\bR\bgivesWay\"P\n" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
