@@ -123,8 +123,9 @@ func TestBackupsOfAService(t *testing.T) {
 	says("n3", `$(cat login) -c 'INSERT INTO orders VALUES (1001)'; holdfast group switch shop --to n2; mv key away`)
 	says("n2", `holdfast volume set shop/data --tag backup.good=2020-01-01T00:00:00Z
 		await 'holdfast condition list | grep backup-failed'; await 'holdfast condition list | grep "n1: it lacks"'
-		holdfast condition list; holdfast backup status`,
-		"shop has no recent backup", "key of the backups can't be read", "has no proof")
+		holdfast condition list; holdfast backup status; holdfast status --promises`,
+		"broken: shop can be restored as it was", "shop has no recent backup",
+		"key of the backups can't be read", "has no proof")
 	says("n2", `mv away key; holdfast service set shop --drill-days 0; holdfast backup run shop -o json >made; cat made
 		test $(sed -n 's/.*"read": "\?\([0-9]*\).*/\1/p' made) -lt 20000000
 		await '! holdfast condition list | grep backup-'`)

@@ -45,7 +45,9 @@ func TestBackupsAtTwoSites(t *testing.T) {
 	t.Log("west backs it up after a move, and east gives its snapshot up")
 	says("n1", `await 'holdfast site ready'; holdfast group switch shop --to-site west
 		await '! holdfast snapshot list | grep backup-'`)
-	says("n3", isProven+"test $(backup list second | grep -c complete) = 2", "shop can be restored")
+	says("n3", isProven+"test $(backup list second | grep -c complete) = 2",
+		"holds: shop can be restored as it was")
+	says("n1", "holdfast status --promises >promises; if grep restored promises; then exit 1; fi")
 
 	t.Log("east takes over, and makes up for a missed turn")
 	says("n1", `holdfast volume set shop/data --tag backup.good=2020-01-01T00:00:00Z

@@ -39,6 +39,7 @@ export const service = {
   survives: (node: string) => [`Survives loss of ${node}`, "Failover unproven", `Stops if ${node} fails`] as const,
   takesOver: (site: string) =>
     [`${site} can take over`, `Takeover by ${site} unproven`, `${site} not ready to take over`] as const,
+  restorable: ["Can be restored", "Restore unproven", "Restore at risk"] as const,
   evidence: (n: number) => `${count(n, "check")} passed`,
   noPromises: "Holdfast judges a failover only while the service runs.",
   oneSite: "No other site stands by.",

@@ -45,10 +45,15 @@ func (m mirror) newestSnapshot(conditions []*v1.Condition) (takenMs int64) {
 	return takenMs
 }
 
-// mirrors by service. It has none if vold does not answer.
-func (s *server) mirrors(ctx context.Context) map[string]mirror {
+// sharedGroups is nil if vold does not answer.
+func (s *server) sharedGroups(ctx context.Context) *v1.ShowVolumeClusterResponse {
 	_, vold := s.daemonsFor(ctx)
 	shared, _ := operation.Ask[v1.ShowVolumeClusterResponse](ctx, vold, &v1.ShowVolumeClusterRequest{})
+	return shared
+}
+
+// mirrorsOf the disk groups, by service.
+func mirrorsOf(shared *v1.ShowVolumeClusterResponse) map[string]mirror {
 	all := map[string]mirror{}
 	for _, g := range shared.GetGroups() {
 		if v := named.Find(g.GetVolumes(), recipe.VolumeName); v.GetTags()[recipe.TagService] == g.GetName() {
@@ -66,12 +71,13 @@ func (s *recipeServer) ListServices(ctx context.Context, req *connect.Request[v1
 		return nil, err
 	}
 	resp := &v1.ListServicesResponse{Source: l.source()}
-	services, mirrors, status := l.services(), s.mirrors(ctx), l.status()
+	shared := s.sharedGroups(ctx)
+	services, mirrors, status := l.services(), mirrorsOf(shared), l.status()
 	for _, name := range state.SortedKeys(services) {
 		resp.Services = append(resp.Services, l.serviceInfo(services[name], mirrors[name], status.GetConditions()))
 	}
 	if req.Msg.GetPromises() {
-		promises := s.promisesOf(l, status, resp.Services...)
+		promises := s.promisesOf(l, status, shared, resp.Services...)
 		for _, one := range resp.Services {
 			one.Promises = promises[one.GetName()]
 		}
@@ -143,14 +149,17 @@ func (s *recipeServer) ShowService(ctx context.Context, req *connect.Request[v1.
 	if err != nil {
 		return nil, RunError(err)
 	}
-	status := l.status()
-	shown.Source, shown.Service = l.source(), l.serviceInfo(groups, s.mirrors(ctx)[name], status.GetConditions())
-	shown.Promises = s.promisesOf(l, status, shown.Service)[name]
+	status, shared := l.status(), s.sharedGroups(ctx)
+	shown.Source, shown.Service = l.source(), l.serviceInfo(groups, mirrorsOf(shared)[name], status.GetConditions())
+	shown.Promises = s.promisesOf(l, status, shared, shown.Service)[name]
 	return connect.NewResponse(shown), nil
 }
 
-// promisesOf services, by group: each survives the loss of its node, and its other site can take it over.
-func (s *server) promisesOf(l *look, status *v1.StatusResponse, services ...*v1.ServiceInfo) map[string][]*v1.Promise {
+// promisesOf services, by group: each survives the loss of its node, its other site can take it over, and it can be
+// restored.
+func (s *server) promisesOf(
+	l *look, status *v1.StatusResponse, shared *v1.ShowVolumeClusterResponse, services ...*v1.ServiceInfo,
+) map[string][]*v1.Promise {
 	facts, nodes := l.factsOf(status), map[string]bool{}
 	for _, one := range services {
 		if one.GetNode() != "" {
@@ -162,7 +171,7 @@ func (s *server) promisesOf(l *look, status *v1.StatusResponse, services ...*v1.
 		all = append(all, health.Promises(facts, s.env(l), node)...)
 	}
 	byGroup := map[string][]*v1.Promise{}
-	for _, p := range append(all, health.SitePromises(facts)...) {
+	for _, p := range slices.Concat(all, health.SitePromises(facts), health.BackupPromises(facts, shared)) {
 		byGroup[p.GetGroup()] = append(byGroup[p.GetGroup()], p)
 	}
 	return byGroup

@@ -323,6 +323,11 @@ type claim struct{ code, text string }
 var (
 	quorumSurvives = claim{"quorum-survives", "quorum survives the loss of {node}"}
 	groupSurvives  = claim{"group-survives", "{group} survives the loss of {node}"}
+	isRestorable   = claim{"restorable", "{group} can be restored{ as it was age}"}
+
+	hasBackup   = claim{"backup", "{group} has a good backup of the last 60 hours"}
+	wasRestored = claim{"restore-drill", "a drill has lately restored a backup of {group}, and none has failed since"}
+	turnWasGood = claim{"backup-turn", "the last turn of the schedule has found no damage, and had no other trouble"}
 
 	enoughVotes   = claim{"votes", "without {node}, a majority of the voters answers and can write"}
 	canVote       = claim{"voter", "{node} is heard, has a valid certificate, and has lately written to its disk"}

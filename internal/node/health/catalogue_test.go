@@ -55,9 +55,10 @@ func TestReferencePage(t *testing.T) {
 			page += fmt.Sprintf("| `%s` | %s |\n", c.code, withNames(c.text))
 		}
 	}
-	table("Promises", quorumSurvives, groupSurvives, siteTakesOver)
+	table("Promises", quorumSurvives, groupSurvives, siteTakesOver, isRestorable)
 	table("Evidence", enoughVotes, canVote, isPlaced, isDrilled, isSound, hasCopies, canBeProven, childSurvives)
 	table("Evidence for sites", getsTicket, canStart, isCurrent, hasAllData, canUseData, wasTried, needsNoOne)
+	table("Evidence for backups", hasBackup, wasRestored, turnWasGood)
 	page += "\n## Findings of sites\n\n| code | makes | says |\n|---|---|---|\n"
 	for _, code := range state.SortedKeys(objections) {
 		o, makes := objections[code], "unproven"
