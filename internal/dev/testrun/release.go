@@ -129,8 +129,9 @@ func simulationSuites() []suite {
 		},
 		{
 			name: "seaweedfs", area: "volumes", about: "backups in a real S3 server, which micromamba installs",
-			root: true, tests: &goTests{build: build{tags: "seaweedfs"},
-				picks: named("internal/backup/s3", "TestSeaweedFS"), limit: endless},
+			root: true, needs: forSystem, tests: &goTests{build: build{tags: "seaweedfs"},
+				picks: either(named("internal/backup/s3", "TestSeaweedFS"), named(labDir, "TestBackupsInABucket")),
+				limit: endless},
 		},
 		{
 			name: "explore", area: "code", about: "fresh seeds for all property tests",
