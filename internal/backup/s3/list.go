@@ -49,6 +49,7 @@ func (v *versions) forget(name string) {
 }
 
 // scan passes on all entries whose keys begin so. Keys ascend, and the versions of one key come newest first.
+// Only that order tells the oldest: SeaweedFS gives a version a new time when its lock is extended.
 func (b *Bucket) scan(ctx context.Context, prefix string, each func(minio.ObjectInfo)) error {
 	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: b.versions != nil}
 	for entry := range b.client.ListObjectsIter(ctx, b.options.Bucket, options) {
@@ -72,14 +73,13 @@ func (b *Bucket) List(ctx context.Context, folder string, each func(store.Object
 		}
 	}
 	err := b.scan(ctx, prefix, func(entry minio.ObjectInfo) {
-		switch {
-		case entry.IsDeleteMarker:
-		case entry.Key != oldest.Key:
-			pass()
-			oldest = entry
-		case !entry.LastModified.After(oldest.LastModified):
-			oldest = entry
+		if entry.IsDeleteMarker {
+			return
 		}
+		if entry.Key != oldest.Key {
+			pass()
+		}
+		oldest = entry
 	})
 	if err == nil {
 		pass()
@@ -97,8 +97,7 @@ func (b *Bucket) versionOf(ctx context.Context, name string) (string, error) {
 	}
 	var oldest minio.ObjectInfo
 	err := b.scan(ctx, b.key(name), func(entry minio.ObjectInfo) {
-		isOlder := oldest.Key == "" || !entry.LastModified.After(oldest.LastModified)
-		if entry.Key == b.key(name) && !entry.IsDeleteMarker && isOlder {
+		if entry.Key == b.key(name) && !entry.IsDeleteMarker {
 			oldest = entry
 		}
 	})

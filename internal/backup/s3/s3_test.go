@@ -108,6 +108,7 @@ func (s *site) lockedLife(pass func()) {
 		must(0, b.Put(ctx, name, []byte("junk"), time.Time{}))
 		must(0, b.client.RemoveObject(ctx, s.options.Bucket, b.key(name), minio.RemoveObjectOptions{}))
 	}
+	pass() // a store may give the true version the time of its new lock
 	now := must(b.Now(ctx))
 	must(0, b.Lock(ctx, "config", now.Add(time.Hour))) // it is locked for longer
 	must(0, b.Lock(ctx, "config", now.Add(40*day).Truncate(time.Second)))
@@ -124,7 +125,7 @@ func (s *site) lockedLife(pass func()) {
 func TestObjectLock(t *testing.T) {
 	fake := s3fake.Start(t, true)
 	s := newSite(t, fake.URL, s3fake.Bucket, 10)
-	s.lockedLife(func() { fake.Advance(6 * day) })
+	s.lockedLife(func() { fake.Advance(3 * day) })
 	fake.Advance(30 * day)
 	r := s.open(time.Time{})
 	if pruned := must(r.Prune(t.Context(), repo.Pruning{Keep: must(repo.ParseKeep("1"))})); pruned.Packs == 0 {
