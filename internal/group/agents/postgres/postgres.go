@@ -111,6 +111,9 @@ func preparePostgres(s server.Served) error {
 	if host.Missing(filepath.Join(dir, "PG_VERSION")) {
 		return fmt.Errorf("%s has no database: mount its file system, or fill it with initdb or pg_basebackup", dir)
 	}
+	if err := dropCopiedLock(dir); err != nil {
+		return err
+	}
 	if p := (postgres{Served: s}); p.replicates() {
 		if err := errors.Join(p.signalStandby(), p.dropReservations()); err != nil {
 			return err
