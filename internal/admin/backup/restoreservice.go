@@ -28,13 +28,17 @@ const tagUnstarted = "backup.unstarted"
 type ServiceRestore struct {
 	Node
 	Chosen Chosen
-	// Request has what differs from the original: disks, nodes, address.
+	// Request has what differs from the original: name, disks, nodes, address.
 	Request *v1.CreateServiceRequest
 	// Create carries a creation out, with its checks and questions. It prints the result unless it has an original.
 	Create func(context.Context, *v1.CreateServiceRequest) error
+	// Resumed: the caller has begun this very restore, so a service with the backup's data is its result.
+	Resumed bool
 
 	definition v1.Service
 	original   v1.ServiceOriginal
+	// login is the name that the data were made with, if the service has had another one since.
+	login string
 }
 
 // Run returns the change that gives the service its schedules of snapshots and its limit of growth; nil: it had none.
@@ -47,9 +51,7 @@ func (s *ServiceRestore) Run(ctx context.Context) (*v1.ChangeServiceRequest, err
 		return nil, err
 	}
 	if !hasData {
-		preparation := proto.CloneOf(s.Request)
-		preparation.Original = &s.original
-		if err := s.Create(ctx, preparation); err != nil {
+		if err := s.Create(ctx, s.preparation()); err != nil {
 			return nil, err
 		}
 		if err := s.asMaster(ctx, s.replaceVolumes); err != nil {
@@ -73,6 +75,13 @@ func (s *ServiceRestore) Run(ctx context.Context) (*v1.ChangeServiceRequest, err
 	}, nil
 }
 
+// preparation is the creation without data.
+func (s *ServiceRestore) preparation() *v1.CreateServiceRequest {
+	q := proto.CloneOf(s.Request)
+	q.Original = &s.original
+	return q
+}
+
 func (s *ServiceRestore) completeRequest(ctx context.Context) error {
 	documents, lenient := s.Chosen.Manifest.Documents, protojson.UnmarshalOptions{DiscardUnknown: true}
 	if s.Chosen.Service == "" {
@@ -90,50 +99,74 @@ func (s *ServiceRestore) completeRequest(ctx context.Context) error {
 	}
 	s.original.RecipeDigest = recipe.Digest(r) // a backup outlives releases
 	q, d := s.Request, &s.definition
-	q.Name, q.Recipe, q.Dir, q.Parameters = d.GetName(), d.GetRecipe(), d.GetDir(), d.GetParameters()
+	q.Recipe, q.Dir, q.Parameters = d.GetRecipe(), d.GetDir(), d.GetParameters()
+	q.Name = cmp.Or(q.Name, d.GetName())
 	q.Address = cmp.Or(q.Address, d.GetAddress())
 	q.Size = fmt.Sprint(s.Chosen.Volumes[0].Size)
 	q.Unlock = s.Chosen.encryptionOf(s.Chosen.Volumes[0]).GetUnlock()
 	if len(q.Disks) == 0 {
 		q.Copies = d.GetCopies()
 	}
+	s.login = s.Chosen.Volumes[0].Properties[recipe.TagLogin]
+	if q.Name != d.GetName() {
+		return s.rename(ctx, r)
+	}
 	return nil
 }
 
-// resume removes what an interrupted restore has left, unless its data are complete.
-func (s *ServiceRestore) resume(ctx context.Context) (hasData bool, _ error) {
+// leftovers are what an interrupted restore has made.
+type leftovers struct {
+	// hasData: the volumes are complete, and only the start is missing.
+	hasData bool
+	// volumes must go.
+	volumes []string
+}
+
+// findLeftovers fails if anything else has the service's name.
+func (s *ServiceRestore) findLeftovers(ctx context.Context) (left leftovers, _ error) {
 	name := s.Request.Name
 	g, _, err := sharedGroup(ctx, s.Session, name)
 	if err != nil && !hasCode(err, errcode.Unreachable) { // a new cluster runs no volume manager yet
-		return false, err
+		return left, err
 	}
 	data := named.Find(g.GetVolumes(), recipe.VolumeName)
 	exported, err := operation.Ask[v1.ExportResponse](ctx, s.Cluster, &v1.ExportRequest{HideSecrets: true})
 	switch {
 	case err != nil:
-		return false, err
-	case data.GetTags()[tagRestored] == s.Chosen.ID && data.GetTags()[tagUnstarted] != "":
-		return true, nil
+		return left, err
+	case data.GetTags()[tagRestored] == s.Chosen.ID && (data.GetTags()[tagUnstarted] != "" || s.Resumed):
+		return leftovers{hasData: true}, nil
 	case named.Find(exported.GetConfiguration().GetGroups(), name) != nil:
-		return false, failure.Conflict("there is a service or group %s already, and a restore overwrites nothing",
-			name).
-			Then("fetch files with holdfast backup mount, or first run holdfast service delete " + name + " --erase")
+		return left, failure.Conflict("there is a service or group %s already, and a restore overwrites nothing", name).
+			Then("give the copy another name, or fetch files with holdfast backup mount")
 	case data.GetTags()[recipe.TagFill] != "":
-		return false, failure.Conflict("the cluster has kept data of %s, and a restore overwrites nothing", name).
+		return left, failure.Conflict("the cluster has kept data of %s, and a restore overwrites nothing", name).
 			Then("if nobody needs them, run holdfast service delete " + name + " --erase")
 	}
 	for _, v := range g.GetVolumes() {
-		if v.GetTags()[tagRestoring] == "" && (data != nil || v.GetTags()[tagUnstarted] == "") {
-			continue
+		if v.GetTags()[tagRestoring] != "" || data == nil && v.GetTags()[tagUnstarted] != "" {
+			left.volumes = append(left.volumes, name+"/"+v.GetName())
 		}
-		if g.GetMaster() == "" {
-			_ = operation.Tell(ctx, s.Volumes, &v1.ImportDiskGroupRequest{Group: name}) // the deletion says why not
-		}
-		if err := s.purge(ctx, name+"/"+v.GetName()); err != nil {
+	}
+	return left, nil
+}
+
+// resume removes what an interrupted restore has left, unless its data are complete.
+func (s *ServiceRestore) resume(ctx context.Context) (hasData bool, _ error) {
+	left, err := s.findLeftovers(ctx)
+	if err != nil {
+		return false, err
+	}
+	if len(left.volumes) > 0 {
+		// After a crash the records still name a master that has lost the group. If this fails, the deletion says why.
+		_ = operation.Tell(ctx, s.Volumes, &v1.ImportDiskGroupRequest{Group: s.Request.Name})
+	}
+	for _, volume := range left.volumes {
+		if err := s.purge(ctx, volume); err != nil {
 			return false, err
 		}
 	}
-	return false, nil
+	return left.hasData, nil
 }
 
 // asMaster lends the disk group to this node.
@@ -181,6 +214,7 @@ func (s *ServiceRestore) replaceVolumes(ctx context.Context) error {
 			Tags: map[string]string{
 				recipe.TagService: name, recipe.TagRecipe: s.Request.Recipe, tagUnstarted: "true",
 				recipe.TagFill: v.Properties[recipe.TagFill], recipe.TagFrom: v.Properties[recipe.TagFrom],
+				recipe.TagLogin: s.login,
 			},
 		})
 		if err != nil {

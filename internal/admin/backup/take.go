@@ -225,7 +225,7 @@ func describeVolume(v *v1.VolumeInfo, c content) repo.Volume {
 	if !v.GetChecksums() {
 		described.Properties[propertyNoChecksums] = "true"
 	}
-	for _, tag := range []string{recipe.TagFill, recipe.TagFrom} {
+	for _, tag := range []string{recipe.TagFill, recipe.TagFrom, recipe.TagLogin} {
 		if value := v.GetTags()[tag]; value != "" {
 			described.Properties[tag] = value
 		}

@@ -36,7 +36,8 @@ func restoreCommand(a *kit.App) *cobra.Command {
 
 --service makes the service anew, also on a new cluster. It takes disks as holdfast
 service create does, or else space from the pool. Run it on a node that gets a disk.
-After an interruption, the same command goes on.
+After an interruption, the same command goes on. With --name and --address, the copy
+runs beside the original.
 
 --to-file and --configuration need no daemon.`,
 		Example: `  holdfast backup restore s3://backups/shop --service --disk n1:/dev/sdb --disk n2:/dev/sdb
@@ -54,6 +55,7 @@ After an interruption, the same command goes on.
 	f.StringArrayVar(&s.unlock, "unlock", nil, "a way to unlock the copy of an encrypted volume (default: as the original)")
 	f.BoolVar(&s.configuration, "configuration", false, "print the cluster's configuration")
 	f.BoolVar(&s.service, "service", false, "restore the whole service, and start it")
+	f.StringVar(&s.creation.Name, "name", "", "with --service: its name (default: as the original)")
 	f.StringArrayVar(&s.creation.Disks, "disk", nil, "with --service: a disk, as NODE:PATH; repeat it for each")
 	f.StringArrayVar(&s.creation.Erase, "erase", nil, "with --service: a disk that may be erased although it has data")
 	f.StringSliceVar(&s.creation.Nodes, "node", nil, "with --service: a node that may run it")
@@ -89,7 +91,7 @@ func checkGoal(c *cobra.Command) error {
 		return kit.Usage("use one of --service, --to-volume, --to-file and --configuration").Hint(c)
 	}
 	for _, needs := range [][2]string{{"mirrors", "to-volume"}, {"disk", "service"}, {"erase", "service"},
-		{"node", "service"}, {"address", "service"}, {"no-firewall", "service"}} {
+		{"node", "service"}, {"address", "service"}, {"no-firewall", "service"}, {"name", "service"}} {
 		if isSet(needs[0]) && !isSet(needs[1]) {
 			return kit.Usage("--%s needs --%s", needs[0], needs[1])
 		}
@@ -159,7 +161,8 @@ func (s *restore) restoreService(ctx context.Context, c backup.Chosen) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Err, "%s has no backups now: give it some with holdfast service set %[1]s --backup\n", c.Service)
+	fmt.Fprintf(s.Err, "%s has no backups now: give it some with holdfast service set %[1]s --backup\n",
+		s.creation.Name)
 	if change == nil {
 		return nil
 	}

@@ -18,6 +18,9 @@ const (
 	// TagCopyOf has the identity of another site's disk group, while the volume has nothing but a copy of that one's
 	// data and no group could write to it. Only such data may be overwritten by a new copy.
 	TagCopyOf = "service.copy-of"
+	// TagLogin is the name that the data were made with, in a service that was restored under another one. Its
+	// database and its user are still called so.
+	TagLogin = "service.login"
 )
 
 // Values of TagFill. Without the tag, nothing has been written.

@@ -373,6 +373,7 @@ func (c *creation) conclude(ctx context.Context, report func(*v1.WorkResponse)) 
 	for _, name := range c.Recipe.GetSecrets() {
 		values[name] = cmp.Or(kept[name], strings.ToUpper(name))
 	}
+	values["name"] = cmp.Or(kept[recipe.MadeWith+"name"], c.Name) // a restored copy keeps its original's login
 	active, err := c.active(ctx)
 	c.run.Message = fmt.Sprintf("%s runs on %s, and %s can take it over", c.Name, active,
 		human.List(c.standbys(active)))
@@ -387,7 +388,8 @@ func (c *creation) conclude(ctx context.Context, report func(*v1.WorkResponse)) 
 // oldSettings are the values that kept data were made with, where this order has others.
 func (c *creation) oldSettings(kept recipe.Values) (old []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
-		if was, used := kept[recipe.MadeWith+name]; used && was != c.Values[name] && name != "from" {
+		mayDiffer := name == "from" || name == "name"
+		if was, used := kept[recipe.MadeWith+name]; used && was != c.Values[name] && !mayDiffer {
 			old = append(old, name+"="+shellwords.Quote(was))
 		}
 	}

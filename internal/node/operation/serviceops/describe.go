@@ -1,6 +1,7 @@
 package serviceops
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -92,6 +93,12 @@ func isAdopted(r *v1.Recipe, main *v1.Group) bool {
 	return main.GetService().GetParameters()["from"] != "" && r.GetAdoptedClient() != ""
 }
 
+// login is the name that its data know it by.
+func (s *service) login(ctx context.Context) string {
+	m, _ := s.mirror(ctx) // only data on a mirror can have come from a backup
+	return cmp.Or(m.data.GetTags()[recipe.TagLogin], s.name)
+}
+
 func (s *service) client(ctx context.Context, withSecrets bool) (string, error) {
 	r, _, err := s.recipe(ctx)
 	if err != nil {
@@ -104,6 +111,7 @@ func (s *service) client(ctx context.Context, withSecrets bool) (string, error) 
 	for _, name := range slices.Concat(r.GetSecrets(), named.Names(r.GetChecks())) {
 		values[name] = strings.ToUpper(name)
 	}
+	values["name"] = s.login(ctx)
 	if isAdopted(r, s.main) {
 		return printable.Line(values.Expand(r.GetAdoptedClient())), nil
 	}

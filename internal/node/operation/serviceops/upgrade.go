@@ -66,6 +66,10 @@ func planPassword(ctx context.Context, e *operation.Env, q *v1.RenewServicePassw
 		return nil, failure.Conflict("%s has the users of the data that it took in", s.name).
 			Then("change their passwords with the service's own tools")
 	}
+	if login := s.login(ctx); login != s.name {
+		return nil, failure.Conflict("%s was restored from %s, and has the user of that name", s.name, login).
+			Then("change its password with the service's own tools")
+	}
 	s.result.Interrupts = true
 	s.plan.Note("Clients can no longer log in with the old password.")
 	s.step("password", "set a new password",
