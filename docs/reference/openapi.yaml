@@ -640,6 +640,48 @@ components:
           format: int64
           type: string
       type: object
+    BackupWorkRequest:
+      properties:
+        dryRun:
+          description: Only check a restore.
+          type: boolean
+        id:
+          description: Of the operation.
+          type: string
+        list:
+          $ref: '#/components/schemas/ListBackupsRequest'
+          description: Only one field of the choice "work" is set.
+        restore:
+          $ref: '#/components/schemas/RestoreBackupRequest'
+          description: Only one field of the choice "work" is set.
+        resumed:
+          description: The operation was interrupted, so the new service may be its own.
+          type: boolean
+        run:
+          $ref: '#/components/schemas/RunBackupRequest'
+          description: Only one field of the choice "work" is set.
+        show:
+          $ref: '#/components/schemas/ShowBackupsRequest'
+          description: Only one field of the choice "work" is set.
+      type: object
+    BackupWorkResponse:
+      properties:
+        backups:
+          items:
+            $ref: '#/components/schemas/BackupInfo'
+          type: array
+        message:
+          description: What it has done.
+          type: string
+        notes:
+          description: What a person should know about it.
+          items:
+            type: string
+          type: array
+        progress:
+          description: Of the backup or drill under way.
+          type: string
+      type: object
     BandwidthWindow:
       description: BandwidthWindow is a time of each day with a limit of its own.
       properties:
@@ -3565,6 +3607,17 @@ components:
           $ref: '#/components/schemas/Operation'
           description: With evacuate.
       type: object
+    GetBackupProgressRequest:
+      properties:
+        id:
+          description: Of the operation.
+          type: string
+      type: object
+    GetBackupProgressResponse:
+      properties:
+        text:
+          type: string
+      type: object
     GetCommandRequest:
       properties:
         id:
@@ -4787,6 +4840,20 @@ components:
         - LINK_STATE_DOWN
         - LINK_STATE_JEOPARDY
       type: string
+    ListBackupsRequest:
+      properties:
+        group:
+          description: The name of the service.
+          type: string
+      type: object
+    ListBackupsResponse:
+      properties:
+        backups:
+          description: Those of all services of that name, the oldest first.
+          items:
+            $ref: '#/components/schemas/BackupInfo'
+          type: array
+      type: object
     ListClusterFSRequest:
       properties: {}
       type: object
@@ -8808,6 +8875,26 @@ components:
         name:
           type: string
       type: object
+    RestoreBackupRequest:
+      description: RestoreBackupRequest makes a second service from a backup, with space from the pool. It overwrites nothing.
+      properties:
+        address:
+          description: With its prefix length.
+          type: string
+        backup:
+          description: Its identity.
+          type: string
+        name:
+          description: The service whose backup it is.
+          type: string
+        newName:
+          type: string
+        nodes:
+          description: 'Those that may run it. Empty: those of the original.'
+          items:
+            type: string
+          type: array
+      type: object
     RestoreServiceRequest:
       description: RestoreServiceRequest takes a service's data back to a snapshot. The state before stays as another one.
       properties:
@@ -9145,6 +9232,15 @@ components:
         - STATE_FAILED
         - STATE_CANCELLED
       type: string
+    RunBackupRequest:
+      description: RunBackupRequest takes a turn of a service's schedule now.
+      properties:
+        drill:
+          description: Only drill the newest backup.
+          type: boolean
+        name:
+          type: string
+      type: object
     RunCaller:
       description: RunCaller is in whose name, and with whose rights, the steps of a run are taken.
       properties:
@@ -9454,6 +9550,59 @@ components:
           items:
             type: string
           type: array
+      type: object
+    ServiceBackups:
+      description: ServiceBackups is a schedule with the results that its turns have recorded.
+      properties:
+        at:
+          description: 'The time of day, as HH:MM, and its zone. Empty: UTC.'
+          type: string
+        credentialsFile:
+          type: string
+        drill:
+          type: string
+        drillDays:
+          description: 'Between two drills. 0: there are none.'
+          type: integer
+        drillFailure:
+          description: Of a later drill.
+          type: string
+        drillOld:
+          description: None has run lately.
+          type: boolean
+        drilled:
+          description: When a drill has last passed, and what it has found in which time.
+          format: date-time
+          type: string
+        failure:
+          description: 'Of the last turn. Empty: it had none.'
+          type: string
+        keep:
+          description: 'Empty: it does not prune.'
+          type: string
+        keyFile:
+          description: Where the nodes have them. Their content never leaves a node.
+          type: string
+        newest:
+          description: 'The moment of the newest backup against which nothing is known. Unset: there is none.'
+          format: date-time
+          type: string
+        old:
+          description: That backup is too old.
+          type: boolean
+        progress:
+          description: 'Of the backup or drill under way. Empty: there is none. Unset: that is not known.'
+          type: string
+        proven:
+          description: By these results it can be restored. List says whether the repository agrees.
+          type: boolean
+        repository:
+          type: string
+        served:
+          description: A node serves its disk group. Otherwise it gets no backup.
+          type: boolean
+        timeZone:
+          type: string
       type: object
     ServiceChanges:
       description: ServiceChanges is the result of each operation on a service, and of its plan.
@@ -10402,6 +10551,26 @@ components:
           items:
             $ref: '#/components/schemas/VolumeUser'
           type: array
+      type: object
+    ShowBackupsRequest:
+      properties:
+        group:
+          description: The name of the service.
+          type: string
+      type: object
+    ShowBackupsResponse:
+      properties:
+        node:
+          description: The node that has answered. It reads the repository, and takes the operations.
+          type: string
+        runs:
+          description: The operations on its backups that are kept, oldest first.
+          items:
+            $ref: '#/components/schemas/Run'
+          type: array
+        schedule:
+          $ref: '#/components/schemas/ServiceBackups'
+          description: 'Unset: it has none.'
       type: object
     ShowClusterRequest:
       properties: {}
@@ -13077,6 +13246,90 @@ info:
   version: v1
 openapi: 3.1.0
 paths:
+  /holdfast.v1.BackupService/GetProgress:
+    post:
+      description: 'GetProgress says how far that step is. Only its operation may call it. Role: administrator.'
+      operationId: BackupService_GetProgress
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/GetBackupProgressRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/GetBackupProgressResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - BackupService
+  /holdfast.v1.BackupService/List:
+    post:
+      description: 'List reads the repository. Role: guest of the group.'
+      operationId: BackupService_List
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ListBackupsRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ListBackupsResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - BackupService
+  /holdfast.v1.BackupService/Show:
+    post:
+      description: 'Show returns the schedule and its results. It does not look into the repository. Role: guest of the group.'
+      operationId: BackupService_Show
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ShowBackupsRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ShowBackupsResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - BackupService
+  /holdfast.v1.BackupService/Work:
+    post:
+      description: 'Work is a step of an operation. Nobody else may call it. Role: administrator.'
+      operationId: BackupService_Work
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/BackupWorkRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/BackupWorkResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - BackupService
   /holdfast.v1.ClusterFSService/Change:
     post:
       description: 'Change is for the daemons of the same machine. It is answered when the cluster has committed it. Role: administrator.'
@@ -19280,6 +19533,8 @@ servers:
       node:
         default: n1
 tags:
+  - description: BackupService takes the repository, its key and its credentials from a service's schedule, and never from a request. RunService takes RunBackupRequest and RestoreBackupRequest, at the node that Show names.
+    name: BackupService
   - description: ClusterFSService is about file systems that several nodes mount at once. A resource of type CFSMount defines one.
     name: ClusterFSService
   - description: ClusterService is about the cluster as a whole.

@@ -996,6 +996,37 @@ func (s *runService) Cancel(ctx context.Context, q *v1.CancelRunRequest) (*v1.Ru
 	return call(ctx, s.conn, "/holdfast.v1.RunService/Cancel", q, new(v1.RunResponse))
 }
 
+// BackupService is a client of holdfast.v1.BackupService.
+type BackupService interface {
+	Show(ctx context.Context, q *v1.ShowBackupsRequest) (*v1.ShowBackupsResponse, error)
+	List(ctx context.Context, q *v1.ListBackupsRequest) (*v1.ListBackupsResponse, error)
+	Work(ctx context.Context, q *v1.BackupWorkRequest) (*v1.BackupWorkResponse, error)
+	GetProgress(ctx context.Context, q *v1.GetBackupProgressRequest) (*v1.GetBackupProgressResponse, error)
+}
+
+// NewBackupService takes the arguments of [NewConn].
+func NewBackupService(client connect.HTTPClient, url string, options ...connect.ClientOption) BackupService {
+	return &backupService{NewConn(client, url, options...)}
+}
+
+type backupService struct{ conn Conn }
+
+func (s *backupService) Show(ctx context.Context, q *v1.ShowBackupsRequest) (*v1.ShowBackupsResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.BackupService/Show", q, new(v1.ShowBackupsResponse))
+}
+
+func (s *backupService) List(ctx context.Context, q *v1.ListBackupsRequest) (*v1.ListBackupsResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.BackupService/List", q, new(v1.ListBackupsResponse))
+}
+
+func (s *backupService) Work(ctx context.Context, q *v1.BackupWorkRequest) (*v1.BackupWorkResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.BackupService/Work", q, new(v1.BackupWorkResponse))
+}
+
+func (s *backupService) GetProgress(ctx context.Context, q *v1.GetBackupProgressRequest) (*v1.GetBackupProgressResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.BackupService/GetProgress", q, new(v1.GetBackupProgressResponse))
+}
+
 // ClusterService is a client of holdfast.v1.ClusterService.
 type ClusterService interface {
 	Status(ctx context.Context, q *v1.StatusRequest) (*v1.StatusResponse, error)

@@ -1599,6 +1599,56 @@ func (UnimplementedRunServiceHandler) Cancel(context.Context, *connect.Request[v
 	return nil, unimplemented("holdfast.v1.RunService.Cancel")
 }
 
+// The names of holdfast.v1.BackupService and its procedures.
+const (
+	BackupServiceName                 = "holdfast.v1.BackupService"
+	BackupServiceShowProcedure        = "/holdfast.v1.BackupService/Show"
+	BackupServiceListProcedure        = "/holdfast.v1.BackupService/List"
+	BackupServiceWorkProcedure        = "/holdfast.v1.BackupService/Work"
+	BackupServiceGetProgressProcedure = "/holdfast.v1.BackupService/GetProgress"
+)
+
+// BackupServiceHandler answers the calls of holdfast.v1.BackupService.
+type BackupServiceHandler interface {
+	Show(context.Context, *connect.Request[v1.ShowBackupsRequest]) (*connect.Response[v1.ShowBackupsResponse], error)
+	List(context.Context, *connect.Request[v1.ListBackupsRequest]) (*connect.Response[v1.ListBackupsResponse], error)
+	Work(context.Context, *connect.Request[v1.BackupWorkRequest]) (*connect.Response[v1.BackupWorkResponse], error)
+	GetProgress(context.Context, *connect.Request[v1.GetBackupProgressRequest]) (*connect.Response[v1.GetBackupProgressResponse], error)
+}
+
+// NewBackupServiceHandler returns the path of the service, and what serves it.
+func NewBackupServiceHandler(h BackupServiceHandler, options ...connect.HandlerOption) (string, http.Handler) {
+	s := newService(BackupServiceName, options)
+	s.handlers[BackupServiceShowProcedure] = connect.NewUnaryHandler(
+		BackupServiceShowProcedure, h.Show, s.optionsOf("Show", connect.IdempotencyNoSideEffects))
+	s.handlers[BackupServiceListProcedure] = connect.NewUnaryHandler(
+		BackupServiceListProcedure, h.List, s.optionsOf("List", connect.IdempotencyNoSideEffects))
+	s.handlers[BackupServiceWorkProcedure] = connect.NewUnaryHandler(
+		BackupServiceWorkProcedure, h.Work, s.optionsOf("Work", connect.IdempotencyUnknown))
+	s.handlers[BackupServiceGetProgressProcedure] = connect.NewUnaryHandler(
+		BackupServiceGetProgressProcedure, h.GetProgress, s.optionsOf("GetProgress", connect.IdempotencyNoSideEffects))
+	return "/" + BackupServiceName + "/", s
+}
+
+// UnimplementedBackupServiceHandler refuses each call.
+type UnimplementedBackupServiceHandler struct{}
+
+func (UnimplementedBackupServiceHandler) Show(context.Context, *connect.Request[v1.ShowBackupsRequest]) (*connect.Response[v1.ShowBackupsResponse], error) {
+	return nil, unimplemented("holdfast.v1.BackupService.Show")
+}
+
+func (UnimplementedBackupServiceHandler) List(context.Context, *connect.Request[v1.ListBackupsRequest]) (*connect.Response[v1.ListBackupsResponse], error) {
+	return nil, unimplemented("holdfast.v1.BackupService.List")
+}
+
+func (UnimplementedBackupServiceHandler) Work(context.Context, *connect.Request[v1.BackupWorkRequest]) (*connect.Response[v1.BackupWorkResponse], error) {
+	return nil, unimplemented("holdfast.v1.BackupService.Work")
+}
+
+func (UnimplementedBackupServiceHandler) GetProgress(context.Context, *connect.Request[v1.GetBackupProgressRequest]) (*connect.Response[v1.GetBackupProgressResponse], error) {
+	return nil, unimplemented("holdfast.v1.BackupService.GetProgress")
+}
+
 // The names of holdfast.v1.ClusterService and its procedures.
 const (
 	ClusterServiceName                 = "holdfast.v1.ClusterService"

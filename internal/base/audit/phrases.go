@@ -7,6 +7,11 @@ package audit
 //	[…]      left out unless its fields are set
 //	~        at the start: the call only begins the work
 var phrases = map[string]string{
+	"BackupService/Show":        "view the backups of the <service {group}>",
+	"BackupService/List":        "list the backups of the <service {group}>",
+	"BackupService/Work":        "work on backups",
+	"BackupService/GetProgress": "view the work on backups",
+
 	"ClusterFSService/List":   "list the cluster file systems",
 	"ClusterFSService/Watch":  "watch the <file system {volume}>",
 	"ClusterFSService/Change": "change who mounts the <file system {volume}>",
@@ -379,6 +384,9 @@ var operations = map[string]string{
 	"RestoreServiceRequest":       "restore the <service {name}> to {snapshot}",
 	"RenewServicePasswordRequest": "renew the password of the <service {name}>",
 	"UpgradeServiceRequest":       "upgrade the <service {name}>[ to version {to}]",
+
+	"RunBackupRequest":     "run the backup schedule of the <service {name}>",
+	"RestoreBackupRequest": "restore backup {backup} of the <service {name}> as {new_name}",
 
 	"CreateFSRequest":          "create the <file system {volume}>",
 	"DeleteFSRequest":          "delete the <file system {fs}>",

@@ -21,7 +21,8 @@ func Command(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "backup",
 		Short: "Back up data to a directory or a bucket, and restore them"},
 		initCommand(a), createCommand(a), listCommand(a), verifyCommand(a), restoreCommand(a), mountCommand(a),
-		pruneCommand(a), deleteCommand(a), scheduleCommand(a), statusCommand(a), runCommand(a), drillCommand(a))
+		pruneCommand(a), deleteCommand(a), scheduleCommand(a), statusCommand(a), runCommand(a), drillCommand(a),
+		workCommand(a))
 }
 
 // A way to a repository, as flags give it.

@@ -106,7 +106,7 @@ var folders = []folder{
 			"engine sites servicemap history recipe operation",
 			"sitenet sitedrill siteplan service",
 			"operation/siteops operation/storageops operation/runhost operation/volumeops operation/keyops",
-			"operation/fsops operation/guestops operation/clusterops operation/serviceops",
+			"operation/fsops operation/guestops operation/clusterops operation/serviceops operation/backupops",
 			"operation/kinds contents",
 			"api",
 			"console monitoring points",

@@ -268,6 +268,12 @@ var permissions = map[string]permission{
 	"RecipeService/RemoveFromPool": {administrator, cluster},
 	"RecipeService/TakeFromPool":   {administrator, cluster},
 
+	"BackupService/Show": {guest, group},
+	"BackupService/List": {guest, group},
+	// Only operations make these calls.
+	"BackupService/Work":        {administrator, cluster},
+	"BackupService/GetProgress": {administrator, cluster},
+
 	"TypeService/List": {guest, someone},
 	"TypeService/Show": {guest, someone},
 

@@ -28,6 +28,7 @@ func TestEveryProcedureHasAPermission(t *testing.T) {
 	services = append(services, v1.File_api_holdfast_v1_nodeattributes_proto.Services().Get(0))
 	services = append(services, v1.File_api_holdfast_v1_machine_proto.Services().Get(0))
 	services = append(services, v1.File_api_holdfast_v1_runs_proto.Services().Get(0))
+	services = append(services, v1.File_api_holdfast_v1_servicebackups_proto.Services().Get(0))
 	for i := range v1.File_api_holdfast_v1_console_proto.Services().Len() {
 		services = append(services, v1.File_api_holdfast_v1_console_proto.Services().Get(i))
 	}

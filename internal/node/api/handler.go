@@ -74,6 +74,7 @@ func (s *server) services(limit int) http.Handler {
 	runServer{s}.handle(nodeMux{s, mux, opts})
 	s.machineCalls(mux, opts)
 	s.contentCalls(mux, opts)
+	s.backupCalls(mux, opts)
 	return mux
 }
 
@@ -91,6 +92,7 @@ type server struct {
 	turn    chan struct{}
 	watched *statusServer
 	runs    service.Runs
+	backups backupWork
 	// ownHost serves a backend that is no RunBackend.
 	ownHost  *runhost.Host
 	hostOnce sync.Once

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/node/operation"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/backupops"
 	"github.com/holdfast-ha/holdfast/internal/node/operation/clusterops"
 	"github.com/holdfast-ha/holdfast/internal/node/operation/fsops"
 	"github.com/holdfast-ha/holdfast/internal/node/operation/guestops"
@@ -15,7 +16,7 @@ import (
 )
 
 // All kinds.
-var All = slices.Concat(storageops.Kinds, serviceops.Kinds, operation.Kinds{
+var All = slices.Concat(storageops.Kinds, serviceops.Kinds, backupops.Kinds, operation.Kinds{
 	siteops.Takeover,
 	siteops.Election,
 	siteops.Join,

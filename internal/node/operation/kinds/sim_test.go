@@ -49,7 +49,7 @@ type scenario struct {
 
 // scenarios has at least one for each kind.
 var scenarios = slices.Concat(siteScenarios, storageScenarios, serviceScenarios, keyScenarios, clusterScenarios,
-	protectionScenarios, callScenarios())
+	protectionScenarios, backupScenarios, callScenarios())
 
 type fault string
 
