@@ -183,7 +183,7 @@ test-monitors: ## shows crm_mon, pcs, hares and cmviewcl all pairs of troubles
 	$(TESTRUN) -only monitors
 
 test-console: ## a browser goes through the console's actions on services, storage, replicas, guests and sites
-	$(TESTRUN) -only console-service,console-actions
+	$(TESTRUN) -only console-service,console-backups,console-actions
 
 ##@ Benchmarks, as root on a quiet machine
 

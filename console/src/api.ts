@@ -11,6 +11,7 @@ import { MapService } from "./gen/map_pb";
 import { RecipeService } from "./gen/recipes_pb";
 import { ReplicaService, SiteService } from "./gen/replicas_pb";
 import { RunService } from "./gen/runs_pb";
+import { BackupService } from "./gen/servicebackups_pb";
 import * as services from "./gen/services_pb";
 import { SnapshotService } from "./gen/snapshots_pb";
 import { DiskGroupService, TaskService, VolumeService } from "./gen/volumes_pb";
@@ -32,6 +33,7 @@ export function connect(baseUrl: string) {
   const client = <S extends DescService>(service: S) => createClient(service, transport);
   return {
     baseUrl,
+    backups: client(BackupService),
     config: client(services.ConfigService),
     diskGroups: client(DiskGroupService),
     documents: client(DocumentService),

@@ -37,3 +37,8 @@ export function time(ms: number | bigint): string {
   const at = new Date(Number(ms));
   return (at.toDateString() === new Date().toDateString() ? "" : `${day.format(at)}, `) + clock.format(at);
 }
+
+const dayOfYear = new Intl.DateTimeFormat("en", { dateStyle: "medium" });
+
+/** For what may be years old. */
+export const dated = (ms: number) => `${dayOfYear.format(ms)}, ${clock.format(ms)}`;

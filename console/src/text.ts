@@ -1,5 +1,6 @@
 // Every text of the console. Sentences about the cluster's state come from the API.
 import { users, versions } from "./texts/administration";
+import { backups } from "./texts/backups";
 import { count } from "./texts/count";
 import { pool, service } from "./texts/services";
 
@@ -430,6 +431,7 @@ export const t = {
   },
 
   service,
+  backups,
   pool,
   users,
   versions,

@@ -15,6 +15,7 @@ import type { Service as Document, ServiceSchedule } from "../gen/serviceruns_pb
 import type { GroupInfo } from "../gen/services_pb";
 import type { SnapshotInfo } from "../gen/snapshots_pb";
 import { hasQuorum, live, may, useLive } from "../live";
+import { Backups } from "../parts/backups";
 import { Answer, Badge, Card, EventList, Facts, Gaps, Heading, href } from "../parts/basics";
 import { Notice, Quiet, Sentences, Table } from "../parts/basics";
 import { Actions } from "../parts/buttons";
@@ -238,6 +239,7 @@ function Parts(shown: Shown) {
         </div>
       </div>
       {doc.copies > 0 && <Snapshots {...shown} />}
+      {part.isMirrored(info) && may(Role.GUEST, info.name) && <Backups doc={doc} />}
       <More {...shown} />
     </>
   );

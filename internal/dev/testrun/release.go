@@ -196,6 +196,8 @@ func clusterSuites() []suite {
 		lab("console-actions", "console", "a browser acts on storage, replicas, guests and sites", "actions",
 			named(labDir, "TestConsoleActions", "TestConsoleSites", "TestConsolePages")),
 		consoleService,
+		lab("console-backups", "console", "a browser backs up a service, and restores it", "actions",
+			named(labDir, "TestConsoleBackups")),
 		lab("console-speed", "console", "failovers beside 50 viewers", "speed", named(labDir, "TestConsoleSpeed")),
 		{
 			name: "monitors", area: "import", about: "no other product's command hides a pair of troubles",

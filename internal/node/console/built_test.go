@@ -30,7 +30,8 @@ func TestClientFitsTheAPI(t *testing.T) {
 			v1.File_api_holdfast_v1_replicas_proto, v1.File_api_holdfast_v1_machine_proto,
 			v1.File_api_holdfast_v1_clusterfs_proto, v1.File_api_holdfast_v1_recipes_proto,
 			v1.File_api_holdfast_v1_siteruns_proto, v1.File_api_holdfast_v1_fsruns_proto,
-			v1.File_api_holdfast_v1_moves_proto, v1.File_api_holdfast_v1_filesystems_proto))
+			v1.File_api_holdfast_v1_moves_proto, v1.File_api_holdfast_v1_filesystems_proto,
+			v1.File_api_holdfast_v1_servicebackups_proto))
 		must(t, err)
 		must(t, os.WriteFile(path, raw, 0o644))
 	}
