@@ -298,6 +298,10 @@ func (s *Status) askRepository(ctx context.Context, series string) {
 	}
 	if newest, _ := repo.NewestGood(repo.OfSeries(all, series)); newest.Taken.Before(s.Good) && s.StandsByFor == "" {
 		s.Doubt = "the newest backup is damaged, or has gone: run holdfast backup run"
+		isThat := func(b repo.Backup) bool { return b.IsGood() && schedule.Stamp(b.Taken) == schedule.Stamp(s.Good) }
+		if slices.ContainsFunc(all, isThat) { // of another series, as after holdfast volume encrypt
+			s.Doubt = "another volume has taken the place of the one in the newest backup: run holdfast backup run"
+		}
 	}
 }
 
