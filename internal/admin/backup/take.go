@@ -196,13 +196,17 @@ func (t *taking) send(ctx context.Context, documents map[string][]byte) (repo.Ba
 	q := repo.Request{Documents: documents, Confirm: func() error { return t.confirm(ctx, fresh) }}
 	q.Series, q.Name, q.Service, q.Taken = t.series(), t.name(), t.service, fresh[0].GetTaken().AsTime()
 	q.Follows = t.follows()
+	following, stopFollowing := context.WithCancel(ctx)
+	defer stopFollowing()
+	p := &pace{}
+	go p.follow(following, t.RunDir, t.volumes)
 	for i, c := range fresh {
 		data, err := t.dial(ctx, c.volume)
 		if err != nil {
 			return repo.Backup{}, err
 		}
 		defer data.close()
-		source := repo.Source{Volume: describeVolume(t.volumes[i], c), Data: data, Holes: data.holes}
+		source := repo.Source{Volume: describeVolume(t.volumes[i], c), Data: pacedReader{p, data}, Holes: data.holes}
 		if !t.options.ReadAll {
 			source.Since = func(identity string) repo.Diff { return t.since(ctx, identity, c) }
 		}

@@ -52,7 +52,8 @@ runs beside the original.
 	f.StringVar(&s.toVolume, "to-volume", "", "restore a volume to this new one, GROUP/VOLUME")
 	f.Uint32Var(&s.mirrors, "mirrors", 0, "with --to-volume: its copies (default: as the original)")
 	f.BoolVar(&s.plain, "plain", false, "accept that the copy of an encrypted volume is not encrypted")
-	f.StringArrayVar(&s.unlock, "unlock", nil, "a way to unlock the copy of an encrypted volume (default: as the original)")
+	f.StringArrayVar(&s.unlock, "unlock", nil,
+		"a way to unlock the copy of an encrypted volume (default: as the original)")
 	f.BoolVar(&s.configuration, "configuration", false, "print the cluster's configuration")
 	f.BoolVar(&s.service, "service", false, "restore the whole service, and start it")
 	f.StringVar(&s.creation.Name, "name", "", "with --service: its name (default: as the original)")

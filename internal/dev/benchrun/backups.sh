@@ -1,7 +1,8 @@
 # Prints the time of a first backup and of a restore beside restic's, what a backup costs PostgreSQL, and iod's memory.
-# The volume and the repositories share one disk. It needs mount and PID namespaces of its own.
+# It needs mount and PID namespaces of its own.
 set -eu
 dir=$(mktemp -d /var/tmp/holdfast-backups.XXXXXX)
+elsewhere=$(mktemp -d /dev/shm/holdfast-backups.XXXXXX) # stands for another machine
 chmod 755 "$dir"
 holdfast=$PWD/bin/holdfast
 programs=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
@@ -9,13 +10,14 @@ export HOLDFAST_API=$dir/run/api.sock RESTIC_PASSWORD=benchmark RESTIC_REPOSITOR
 export RESTIC_CACHE_DIR=$dir/cache
 holdfast() { "$holdfast" "$@" >/dev/null; }
 postgres() { setpriv --reuid=postgres --regid=postgres --init-groups "$programs/$1" "${@:2}"; }
-database() { postgres pg_ctl -s -w -D "$dir/mnt/db" -o "-h '' -k $dir/mnt -c max_wal_size=256MB" -l "$dir/mnt/log" "$1"; }
+settings="-h '' -k $dir/mnt -c max_wal_size=256MB"
+database() { postgres pg_ctl -s -w -D "$dir/mnt/db" -o "$settings" -l "$dir/mnt/log" "$1"; }
 
 finish() {
 	postgres pg_ctl -s -D "$dir/mnt/db" -m immediate stop || true
 	umount "$dir/mnt" || true
 	holdfast volume detach bench/db || true
-	rm -rf "$dir"
+	rm -rf "$dir" "$elsewhere"
 }
 trap finish EXIT
 
@@ -49,19 +51,19 @@ seconds() {
 	awk -v begun="$begun" -v now="$EPOCHREALTIME" 'BEGIN { print now - begun }' >>"$dir/$1"
 }
 
-# Without its snapshot, and in a new repository, each backup is a first one.
+# begin_anew REPOSITORY: the next backup is a first one, and the volume has no snapshot.
 begin_anew() {
-	rm -rf "$dir/backups" "$dir/restic" "$dir/cache" "$dir/restored" "$dir/restored.img"
-	for snapshot in $("$holdfast" volume list | awk '$1 ~ /^bench\/db.+backup/ { print $1 }'); do
-		holdfast volume delete "$snapshot" --purge --yes
+	rm -rf "$dir/backups" "$dir/restic" "$dir/cache" "$dir/restored" "$dir/restored.img" "$1"
+	for snapshot in $("$holdfast" snapshot list | awk '$1 ~ /^bench\// { print $1 }'); do
+		holdfast volume delete "$snapshot" --purge --force --yes
 	done
-	holdfast backup init "$dir/backups" --key-file "$dir/key" 2>/dev/null
+	holdfast backup init "$1" --key-file "$dir/key" 2>/dev/null
 	sync -f "$dir"
 }
 
 before=$(memory)
 for _ in 1 2 3; do
-	begin_anew
+	begin_anew "$dir/backups"
 	restic -q init
 	seconds backup.holdfast holdfast backup create "$dir/backups" bench/db --key-file "$dir/key"
 	seconds backup.restic restic -q backup "$dir/image"
@@ -77,19 +79,21 @@ echo "iod: $before before the backups, $(memory) after them"
 
 mount "$device" "$dir/mnt"
 database start
-transactions() { postgres pgbench -n -N -M prepared -c "$1" -T 4 -h "$dir/mnt" postgres | awk '/^tps/ { print $3 }'; }
+transactions() { postgres pgbench -n -N -M prepared -c "$1" -T 8 -h "$dir/mnt" postgres | awk '/^tps/ { print $3 }'; }
 for clients in 1 8; do
 	rm -f "$dir"/rates.*
 	for _ in 1 2 3; do
-		begin_anew
+		begin_anew "$elsewhere/backups"
 		transactions $clients >>"$dir/rates.alone"
-		nice -n 15 "$holdfast" backup create "$dir/backups" bench/db --key-file "$dir/key" >/dev/null & # as a schedule
-		until [ -n "$(ls "$dir/backups/packs" 2>/dev/null)" ]; do kill -0 $!; sleep 0.05; done
+		# A schedule has this niceness.
+		nice -n 15 "$holdfast" backup create "$elsewhere/backups" bench/db --key-file "$dir/key" &>/dev/null &
 		transactions $clients >>"$dir/rates.during"
-		kill -0 $! 2>/dev/null || echo "the backup has ended before pgbench"
-		wait $!
-		transactions $clients >>"$dir/rates.after"
+		kill -TERM $! # it fails if the backup has ended too early
+		wait $! || true
+		begin_anew "$elsewhere/backups"
+		holdfast volume snapshot bench/db=control
+		transactions $clients >>"$dir/rates.snapshot"
 	done
-	echo "$clients $(median rates.alone) $(median rates.during) $(median rates.after)" | awk '{
-		printf "pgbench %d: alone %.0f/s; during a backup %.2f x; with the kept snapshot %.2f x\n", $1, $2, $3/$2, $4/$2 }'
+	echo "$clients $(median rates.alone) $(median rates.during) $(median rates.snapshot)" | awk '{
+		printf "pgbench %d: alone %.0f/s; during a backup %.2f x; with a new snapshot %.2f x\n", $1, $2, $3/$2, $4/$2 }'
 done
