@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// clusterKeys is the file of each node.
+const clusterKeys = "/var/lib/holdfast/volumes/keys.pem"
+
 // TestEncryptedService: a database lives through a failover, restarts of its daemons, a power cut and the loss of its
 // site. Its rows are on no disk, and in no state directory.
 func TestEncryptedService(t *testing.T) {
@@ -38,6 +41,10 @@ func TestEncryptedService(t *testing.T) {
 	r.says("n1", `iod=$(cat /run/holdfast/iod.lock); kill -TERM $iod; tail --pid $iod -s 0.1 -f /dev/null
 		./sql "UPDATE patients SET note = note"`)
 	r.says("n1", "kill -KILL $(cat /run/holdfast/iod.lock /run/holdfast/vold.lock); "+insert+"; "+rows("3000"))
+	r.says("n2", "cp "+clusterKeys+" keys.pem; echo damaged >"+clusterKeys)
+	r.refuses("n1", "holdfast group switch shop --dry-run", "n2 can't unlock shop/data")
+	r.refuses("n1", "holdfast group switch shop --to n2", "n2 can't unlock shop/data")
+	r.says("n2", "cat keys.pem >"+clusterKeys)
 	r.says("n1", "holdfast group switch shop --to n2; "+rows("3000"))
 
 	t.Log("the cluster comes back from a power cut without a person")
@@ -85,11 +92,12 @@ func TestEncryptedClusterFS(t *testing.T) {
 		printf 'Miller%s\n' HasMeasles >/run/home/note; sync /run/home/note`, "HFRK1-")
 
 	t.Log("the server does not follow the master to a node without the key")
-	const keys = "/var/lib/holdfast/volumes/keys.pem"
-	r.says("n2", "cp "+keys+" keys.pem; echo damaged >"+keys+"; holdfast dg master vault --to n2")
+	r.says("n1", "until holdfast fs show /run/home | grep -qx 'Server: *n1'; do sleep 0.2; done")
+	r.says("n2", "cp "+clusterKeys+" keys.pem; echo damaged >"+clusterKeys)
+	r.says("n2", "holdfast dg master vault --to n2")
 	r.says("n1", "until grep -rqsD skip 'the server stays here' "+r.Dir()+"/nodes/n1; do sleep 0.2; done")
 	r.says("n1", "date >/run/home/later; sync /run/home/later")
-	r.says("n2", "cat keys.pem >"+keys)
+	r.says("n2", "cat keys.pem >"+clusterKeys)
 
 	r.killAll("n1")
 	r.says("n3", "cat /run/home/note; if grep -l MillerHasMeasles d1 d2; then exit 1; fi", "MillerHasMeasles")

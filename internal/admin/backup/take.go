@@ -201,6 +201,9 @@ func (t *taking) send(ctx context.Context, documents map[string][]byte) (repo.Ba
 	p := &pace{}
 	go p.follow(following, t.RunDir, t.volumes)
 	for i, c := range fresh {
+		if why := c.volume.GetEncryption().GetLocked(); why != "" {
+			return repo.Backup{}, failure.Conflict("%s/%s is locked on this node: %s", t.group, c.GetSource(), why)
+		}
 		data, err := t.dial(ctx, c.volume)
 		if err != nil {
 			return repo.Backup{}, err

@@ -129,12 +129,16 @@ func (m *Manager) lockedError(c *recordpb.Group, v *recordpb.Volume, why error) 
 
 // keepSweepingKeys forgets the keys of volumes that have left this node.
 func (m *Manager) keepSweepingKeys() {
+	linger := unlocking.Linger
+	if m.InCluster {
+		linger = unlocking.ClusterLinger
+	}
 	for m.Sleep(m.life, calls.LookEvery) {
 		if !m.keys.HoldsAny() {
 			continue
 		}
 		if needed, known := m.neededKeys(m.life); known {
-			m.keys.Sweep(needed)
+			m.keys.Sweep(needed, linger)
 		}
 	}
 }

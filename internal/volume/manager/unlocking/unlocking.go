@@ -28,6 +28,9 @@ const (
 	commandPause = 3 * time.Second
 	// Linger is how long a key stays that nothing needs, since its volume may be about to start.
 	Linger = 10 * time.Second
+	// ClusterLinger is how long a node of a cluster keeps a key that it has used. A move may fail because the next node
+	// lacks the key, and the volume must then be able to come back.
+	ClusterLinger = 10 * time.Minute
 )
 
 // A Store is what the machine has. Its methods may make the fiber wait.
@@ -114,14 +117,14 @@ func (k *Keys) Hold(key *keywrap.Key, least time.Duration) {
 // HoldsAny reports whether [Keys.Sweep] has anything to look at.
 func (k *Keys) HoldsAny() bool { return len(k.all())+len(k.searches) > 0 }
 
-// Sweep forgets the keys that nothing has needed for [Linger].
-func (k *Keys) Sweep(needed map[string]bool) {
+// Sweep forgets the keys that nothing has needed for a while.
+func (k *Keys) Sweep(needed map[string]bool, linger time.Duration) {
 	now := k.scheduler.Now()
 	maps.DeleteFunc(k.searches, func(check string, s *search) bool { return !needed[check] && now > s.next+Linger })
 	for _, check := range slices.Sorted(maps.Keys(k.all())) {
 		switch h := k.held[check]; {
 		case needed[check]:
-			h.until = max(h.until, now+Linger)
+			h.until = max(h.until, now+linger)
 		case now > h.until:
 			clear(h.key[:])
 			delete(k.held, check)
