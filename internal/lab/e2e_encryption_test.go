@@ -37,14 +37,18 @@ func TestEncryptedService(t *testing.T) {
 		"nothing was changed")
 	r.says("n1", "holdfast service snapshot shop monday; "+insert)
 
+	t.Log("no planned move goes to a node without the key")
+	r.says("n2", "cp "+clusterKeys+" keys.pem; echo damaged >"+clusterKeys)
+	for _, move := range []string{"group switch shop", "node evacuate n1", "node stop n1 --evacuate"} {
+		r.refuses("n1", "holdfast "+move+" --dry-run", "n2 can't unlock shop/data")
+		r.refuses("n1", "holdfast "+move, "n2 can't unlock shop/data")
+	}
+	r.says("n2", "cat keys.pem >"+clusterKeys)
+
 	t.Log("the data path is replaced and killed under the mounted file system, and then the service moves")
 	r.says("n1", `iod=$(cat /run/holdfast/iod.lock); kill -TERM $iod; tail --pid $iod -s 0.1 -f /dev/null
 		./sql "UPDATE patients SET note = note"`)
 	r.says("n1", "kill -KILL $(cat /run/holdfast/iod.lock /run/holdfast/vold.lock); "+insert+"; "+rows("3000"))
-	r.says("n2", "cp "+clusterKeys+" keys.pem; echo damaged >"+clusterKeys)
-	r.refuses("n1", "holdfast group switch shop --dry-run", "n2 can't unlock shop/data")
-	r.refuses("n1", "holdfast group switch shop --to n2", "n2 can't unlock shop/data")
-	r.says("n2", "cat keys.pem >"+clusterKeys)
 	r.says("n1", "holdfast group switch shop --to n2; "+rows("3000"))
 
 	t.Log("the cluster comes back from a power cut without a person")

@@ -58,11 +58,6 @@ func (s *server) begin(ctx context.Context, op *v1.Operation) (*v1.Operation, er
 		return nil, fail(CodeConflict, "take one instance offline and another online: holdfast group offline "+g.GetName()+" --node NODE",
 			"group %s is parallel: it runs on all of its nodes, so it can't be moved", g.GetName())
 	}
-	if op.GetKind() == v1.OperationKind_OPERATION_KIND_GROUP_SWITCH {
-		if err := s.checkKeys(ctx, l, g.GetName(), op.GetNode()); err != nil {
-			return nil, err
-		}
-	}
 	return s.operate(ctx, op)
 }
 

@@ -159,6 +159,9 @@ func (s *server) propose(ctx context.Context, c *statepb.Command) (operation uin
 
 // operate starts an operation and returns it with its number.
 func (s *server) operate(ctx context.Context, op *v1.Operation) (*v1.Operation, error) {
+	if err := s.checkKeys(ctx, plannedMove(op)); err != nil {
+		return nil, err
+	}
 	if err := s.requireUnpaused(ctx, op.GetGroup()); err != nil {
 		return nil, err
 	}

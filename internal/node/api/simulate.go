@@ -30,8 +30,8 @@ func (s *simulateServer) Simulate(ctx context.Context, req *connect.Request[v1.S
 	if slices.ContainsFunc(req.Msg.GetSteps(), func(st *v1.SimulateStep) bool { return st.GetApply() != nil }) {
 		l.hideFromUsers(ctx)
 	}
-	if steps := req.Msg.GetSteps(); len(steps) == 1 && steps[0].GetSwitch() != nil { // a dry run
-		if err := s.checkKeys(ctx, l, steps[0].GetSwitch().GetGroup(), steps[0].GetSwitch().GetNode()); err != nil {
+	if steps := req.Msg.GetSteps(); len(steps) == 1 { // a dry run
+		if err := s.checkKeys(ctx, steps[0]); err != nil {
 			return nil, err
 		}
 	}
