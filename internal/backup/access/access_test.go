@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	key         = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX"
-	credentials = "endpoint_url=https://s3.example.org\naws_access_key_id=ID\naws_secret_access_key=hush/+=\n"
+	key     = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX"
+	profile = "endpoint_url=https://s3.example.org\naws_access_key_id=ID\naws_secret_access_key=hush/+=\n"
 )
 
 // says checks an error. Empty words stand for none.
@@ -43,15 +43,15 @@ func TestKeyFiles(t *testing.T) {
 
 func TestCredentialFiles(t *testing.T) {
 	for text, words := range map[string]string{
-		"\ufeff[default]\r\n" + strings.NewReplacer("\n", "\r\n", "d=", "d = ").Replace(credentials):         "",
+		"\ufeff[default]\r\n" + strings.NewReplacer("\n", "\r\n", "d=", "d = ").Replace(profile):             "",
 		"export AWS_ENDPOINT_URL=s3.example.org/\nAWS_ACCESS_KEY_ID='ID'\nAWS_SECRET_ACCESS_KEY=\"hush/+=\"": "",
-		credentials + "[other]\n":                            "second profile",
-		credentials + "hush\n":                               "line 4 sets nothing",
-		credentials + credentials:                            "second time",
-		credentials[:20]:                                     "it needs",
-		strings.Replace(credentials, "hush", "“hush", 1):     "typographic",
-		strings.Replace(credentials, "//", "//ID:hush@", 1):  "without a user",
-		strings.Replace(credentials, ".org", ".org/shop", 1): "or a bucket",
+		profile + "[other]\n": "second profile",
+		profile + "hush\n":    "line 4 sets nothing",
+		profile + profile:     "second time",
+		profile[:20]:          "it needs",
+		strings.Replace(profile, "hush", "“hush", 1):     "typographic",
+		strings.Replace(profile, "//", "//ID:hush@", 1):  "without a user",
+		strings.Replace(profile, ".org", ".org/shop", 1): "or a bucket",
 	} {
 		o, err := parseCredentials(text)
 		if says(t, text, err, words); err == nil && (o.Secret != "hush/+=" || o.Endpoint.Scheme != "https") {
@@ -101,7 +101,7 @@ func TestInitAndOpen(t *testing.T) {
 }
 
 func FuzzParsers(f *testing.F) {
-	for _, seed := range []string{key, credentials, "s3://bucket/a"} {
+	for _, seed := range []string{key, profile, "s3://bucket/a"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
