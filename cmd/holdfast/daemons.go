@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/network"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/clusterd"
 	"github.com/holdfast-ha/holdfast/internal/node/fsd"
@@ -90,10 +91,18 @@ func daemons() []*cobra.Command {
 		})
 	return []*cobra.Command{
 		guard, clusterd, volumed, iod, vold, helper, lockDaemon(), gfs2Call(), drillSandbox(), planScript(),
-		guestStateKeeper(),
+		guestStateKeeper(), probeListener(),
 		fsDaemon(mountdir.Keeper, "Hold a mount of a cluster file system; a CFSMount resource starts it", fsd.Keep),
 		fsDaemon(mountdir.Client, "Answer the kernel for such a mount; fs-keeper starts it", fsd.Answer),
 		fsDaemon(mountdir.Server, "Serve the file system when this node is chosen; fs-keeper starts it", fsd.Serve),
+	}
+}
+
+func probeListener() *cobra.Command {
+	return &cobra.Command{
+		Use: network.ProbeCommand + " PORT", Short: "Answer a load balancer; an IP resource starts it", Hidden: true,
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return network.AnswerProbes(args[0]) },
 	}
 }
 

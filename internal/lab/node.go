@@ -150,6 +150,7 @@ func (l *Lab) bootSpec(p *nodePlan) *bootSpec {
 		}
 	}
 	s.Env = []string{"PATH=" + cmp.Or(os.Getenv("PATH"), "/usr/sbin:/usr/bin:/sbin:/bin"), "HOME=/", marker(l.Name(), p.Name)}
+	s.Env = append(s.Env, "AWS_EC2_METADATA_DISABLED=true") // its nodes are not the machine that they run on
 	if clock := os.Getenv(identity.ClockVariable); clock != "" {
 		s.Env = append(s.Env, identity.ClockVariable+"="+clock)
 	}

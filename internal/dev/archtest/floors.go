@@ -89,7 +89,7 @@ var folders = []folder{
 		floors: []string{
 			"planner agent attr",
 			"packages host",
-			"agents/dnsquery agents/process agents/systemd agents/clusterstate agents/external",
+			"agents/cloud agents/dnsquery agents/process agents/systemd agents/clusterstate agents/external",
 			"agents/network agents/storage agents/server",
 			"agents/guest agents/postgres",
 			"catalog",

@@ -29,6 +29,7 @@ var listeners = map[string]string{
 
 	"cli/clustercmd/monitoring.go":          "(metrics are public, and on loopback unless a person says otherwise)",
 	"cluster/arbiter/arbiterbench/bench.go": "(it looks for a free port)",
+	"group/agents/network/probe.go":         "(it says ok to a load balancer, and to everybody else)",
 	"group/agents/server/apache.go":         "(it looks for a free port)",
 	"guest/virt/hostdevices.go":             "(it looks for a free port)",
 	"group/host/drillport.go":               "(it looks for a free port)",

@@ -103,6 +103,9 @@ var forSMB = slices.Concat(forSystem, []need{
 	{"/usr/lib/python3/dist-packages/impacket", "python3-impacket"},
 })
 
+// forRouting has the daemons for BGP.
+var forRouting = slices.Concat(forSystem, []need{{"bird", "bird2"}, {"vtysh", "frr"}})
+
 // emulator runs programs for arm64.
 var emulator = []need{{"qemu-aarch64", "qemu-user"}}
 

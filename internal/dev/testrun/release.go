@@ -153,6 +153,9 @@ func clusterSuites() []suite {
 	samba := lab("fs-samba", "fs", "the recipe cfs-samba, with smbtorture's tests of locks", "long",
 		named(labDir, "TestSambaOnAClusterFS"))
 	samba.needs = forSMB
+	routed := lab("routed", "services", "a database behind a router, a load balancer, BGP and clouds", "long",
+		containing(labDir, "TestRouted"))
+	routed.needs = forRouting
 	serviceCuts := lab("service-cuts", "services", "a power cut at each step of each operation on a service", "long",
 		named(labDir, "TestServiceCuts"))
 	serviceCuts.actions = append(serviceCuts.actions, provideNewestPostgres)
@@ -186,6 +189,7 @@ func clusterSuites() []suite {
 			containing(labDir, "TestRecipes")),
 		serviceCuts,
 		samba,
+		routed,
 		lab("firewalls", "services", "set-up and services behind firewalld, and behind another firewall", "long",
 			named(labDir, "TestFirewalldAtSetup", "TestFirewalldLetsClientsIn", "TestFirewallOfAnotherKind")),
 		lab("guest-state", "services", "a guest keeps its UEFI variables and its TPM, and boots securely", "long",

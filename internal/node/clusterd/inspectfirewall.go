@@ -9,6 +9,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
+	"github.com/holdfast-ha/holdfast/internal/linux/firmware"
 	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -16,11 +17,12 @@ import (
 // inspectFirewallEvery is rare, since each look wakes firewalld and polkit.
 const inspectFirewallEvery = time.Minute
 
-// inspectFirewall lets status warn of a closed port before a failover needs it. It has a goroutine of its own, since
-// firewalld may hang.
+// inspectFirewall lets status warn of what keeps clients away, before a failover shows it. It has a goroutine of its
+// own, since firewalld may hang.
 func (n *node) inspectFirewall() {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { <-n.done; cancel() }()
+	cloud := firmware.Read().Cloud()
 	for {
 		select {
 		case <-n.done:
@@ -40,7 +42,11 @@ func (n *node) inspectFirewall() {
 			nodes = append(nodes, node)
 		}
 		trouble := closedPorts(ctx, recipe.OpeningsOn(n.id.Node, groups, nodes))
-		n.post(func() { n.setTrouble(health.PortClosed, trouble) })
+		unmovable := unmovableAddress(cloud, n.id.Node, groups)
+		n.post(func() {
+			n.setTrouble(health.PortClosed, trouble)
+			n.setTrouble(health.AddressUnmovable, unmovable)
+		})
 	}
 }
 

@@ -8,11 +8,12 @@ import (
 
 // Codes that other packages report or look for.
 const (
-	DiskFull        = "disk-full"
-	StoreUnwritable = "store-unwritable"
-	PortClosed      = "port-closed"
-	LinkDown        = "link-down"
-	FaultUncleared  = "fault-uncleared"
+	DiskFull         = "disk-full"
+	StoreUnwritable  = "store-unwritable"
+	PortClosed       = "port-closed"
+	AddressUnmovable = "address-unmovable"
+	LinkDown         = "link-down"
+	FaultUncleared   = "fault-uncleared"
 )
 
 const (
@@ -288,6 +289,7 @@ var (
 		about:  "A node's state directory takes no durable write, so the node can't vote."})
 	_ = shared(DiskFull, "A node's state directory or run directory has too little room.")
 	_ = shared(PortClosed, "firewalld keeps the clients or peers of a service out.")
+	_ = shared(AddressUnmovable, "An address relies on ARP, and the node is in a cloud.")
 	_ = shared("slow-disk", "Writes to a node's log are slow, which delays every failover.")
 	_ = shared("secret-readable", "Other users can read a file with a secret.")
 	_ = shared("gave-up", "A node has stopped itself, and has said why.")

@@ -4,12 +4,14 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/network"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
 )
 
@@ -67,6 +69,8 @@ type Access struct {
 	clientPorts, peerPorts []string
 	// address is not valid if the service has none: its clients then go to the node.
 	address netip.Prefix
+	// move is that of the address.
+	move network.Move
 	// clients is their network; not valid: that of the address.
 	clients netip.Prefix
 	// hosts has the first link of each of its nodes.
@@ -82,6 +86,7 @@ func AccessOf(main *v1.Group, nodes []*v1.Node) Access {
 		p, err := netip.ParsePrefix(r.GetAttributes()["Address"])
 		if err == nil && r.GetType() == "IP" && (!a.address.IsValid() || r.GetName() == main.GetName()+"-address") {
 			a.address = p
+			a.move, _ = network.ParseMove(r.GetAttributes()["Move"], p) // apply has checked it
 		}
 	}
 	for _, n := range nodes {
@@ -113,6 +118,9 @@ func (a Access) Openings(node string) (all []*v1.Opening) {
 		}
 		all = append(all, o)
 	}
+	if a.move.Port != 0 && len(a.clientPorts) > 0 { // load balancers probe from addresses of their own
+		all = append(all, &v1.Opening{Ports: strconv.Itoa(int(a.move.Port)), To: own.String(), AnyAddress: true})
+	}
 	for _, other := range slices.Sorted(maps.Keys(a.hosts)) {
 		if other == node {
 			continue
@@ -134,6 +142,9 @@ func (a Access) Endpoints(node string) (all []string) {
 	}
 	return all
 }
+
+// IsRouted says whether the address is. Its nodes may then lack the way to it that clients have.
+func (a Access) IsRouted() bool { return a.move.IsRouted() }
 
 // AdmitsNodes says whether all of the service's own network counts as clients, and so its other nodes do.
 func (a Access) AdmitsNodes() bool {

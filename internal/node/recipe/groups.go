@@ -23,7 +23,7 @@ func (o *Order) Ports() (ports []uint32) {
 // Origin is what the main group remembers of the order.
 func (o *Order) Origin() *v1.ServiceOrigin {
 	names := slices.Clone(remembered)
-	for _, p := range o.Recipe.GetParameters() {
+	for _, p := range o.parameters() {
 		names = append(names, p.GetName())
 	}
 	origin := &v1.ServiceOrigin{Name: o.Name, Recipe: o.Recipe.GetName(), Ports: o.Ports(),
@@ -106,8 +106,12 @@ func (o *Order) addressResources(cards map[string]string) []*v1.Resource {
 			card.NodeAttributes[node] = &v1.Values{Values: map[string]string{"Device": cards[node]}}
 		}
 	}
+	attributes := map[string]string{"Address": o.Address.String()}
+	if move := o.Values[AddressMove]; move != "" {
+		attributes["Move"] = move
+	}
 	return []*v1.Resource{card, {
-		Name: o.Name + "-address", Type: "IP", Attributes: map[string]string{"Address": o.Address.String()},
+		Name: o.Name + "-address", Type: "IP", Attributes: attributes,
 		Requires: append([]string{card.Name}, o.Values.ExpandAll(o.Recipe.GetAddressRequires())...),
 	}}
 }

@@ -265,7 +265,7 @@ func atEdge(p netip.Prefix) bool {
 
 func (o *Order) readParameters(given map[string]string) {
 	var names []string
-	for _, p := range o.Recipe.GetParameters() {
+	for _, p := range o.parameters() {
 		names = append(names, p.GetName())
 		value := given[p.GetName()]
 		if value == "" && !o.Values.Lacks(p.GetDefault()) {
@@ -286,6 +286,7 @@ func (o *Order) readParameters(given map[string]string) {
 				protoyaml.DidYouMean(name, names, "parameters"))
 		}
 	}
+	o.checkMove(given)
 }
 
 var (

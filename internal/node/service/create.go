@@ -306,6 +306,8 @@ func (c *creation) checkAddress() {
 	}
 	switch {
 	case slices.ContainsFunc(c.Nodes, func(node string) bool { return c.found[node].GetCard() == "" }):
+	case c.IsRouted():
+		c.pass("no group has the address %s; other machines are not asked for a routed one", c.Address.Addr())
 	case c.Address.Addr().Is4():
 		c.pass("the address %s is free", c.Address.Addr())
 	default:

@@ -59,6 +59,8 @@ func (v *visits) at(active string) work {
 		switch access := recipe.AccessOf(v.group, cfg.GetNodes()); {
 		case len(access.Endpoints(active)) == 0:
 			v.note("No client was tried, since it has only UDP ports")
+		case access.IsRouted():
+			v.note("No client was tried, since its address is routed: connect to it from one")
 		case !access.AdmitsNodes():
 			v.note("No client was tried, since the nodes are not among its clients")
 		default:

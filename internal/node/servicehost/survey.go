@@ -105,7 +105,12 @@ func (s survey) address(ctx context.Context) {
 	if err != nil { // there is none
 		return
 	}
-	if s.Card, s.AddressHolder, err = network.Vacancy(ctx, p.Addr()); err != nil {
+	if m, _ := network.ParseMove(s.q.GetValues()[recipe.AddressMove], p); m.IsRouted() { // the order has checked it
+		s.Card, s.AddressHolder, err = network.RoutedVacancy(p.Addr())
+	} else {
+		s.Card, s.AddressHolder, err = network.Vacancy(ctx, p.Addr())
+	}
+	if err != nil {
 		s.problem("%v", err)
 	}
 	listensAt := p.Addr()

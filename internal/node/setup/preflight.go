@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/linux/distro"
+	"github.com/holdfast-ha/holdfast/internal/linux/firmware"
 )
 
 const (
@@ -68,6 +69,7 @@ func (p *Plan) Preflight(ctx context.Context, report func(Finding)) {
 		c.leftovers()
 		c.clock()
 		c.cgroups()
+		c.cloud(firmware.Read().Cloud())
 		if inv, err := peer.ParseToken(p.JoinToken); err == nil {
 			c.members(ctx, inv)
 		} else {
@@ -137,6 +139,16 @@ func (c *preflight) clock() {
 func (c *preflight) cgroups() {
 	if problem, fix := distro.OldCgroups(); problem != "" {
 		c.found(Warning, "%s; %s", problem, fix)
+	}
+}
+
+func (c *preflight) cloud(name firmware.Cloud) {
+	if name != "" {
+		c.found(Warning, "%s ignores ARP; give each service --set address_move=…, or no client will find it", name)
+	}
+	if name == firmware.Azure {
+		c.found(Warning, "Azure pauses machines for up to 30 s, and services then fail over; to wait instead, run "+
+			"holdfast cluster set --peerinact 60s --heartbeat 1s")
 	}
 }
 

@@ -14,10 +14,15 @@ import (
 // drillIP: the network card is there and has a link, and the address is not
 // on this node already. Whether others answer for it is not asked: where the group
 // is online somebody does.
-func drillIP(_ context.Context, a map[string]string, d *host.Findings) {
+func drillIP(ctx context.Context, a map[string]string, d *host.Findings) {
 	p, err := netip.ParsePrefix(a["Address"])
 	if err != nil {
 		d.Missing("Address: %v", err)
+		return
+	}
+	if m, err := ParseMove(a["Move"], p); err == nil && m.IsRouted() {
+		drillFreeAddress(d, p.Addr())
+		lureOf(address{h: d.Host, prefix: p, key: d.Key}, m, a).drill(ctx, d)
 		return
 	}
 	card := a["Device"]

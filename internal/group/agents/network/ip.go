@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/cloud"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
@@ -31,7 +32,13 @@ var ipKind = host.Kind{
 				Description: "IPv4 or IPv6 address with prefix length: 10.0.0.9/24."},
 			{Name: "Device", Kind: attr.Text,
 				Description: "Network card that gets the address. Empty: the one with an address in the network that " +
-					"it is in."},
+					"it is in. For a routed address it is the card by which AWS knows the node; empty: that of the " +
+					"default route."},
+			{Name: "Move", Kind: attr.Text,
+				Description: "How the network learns where it is: " + Moves + ". Empty: arp. Any other way makes it " +
+					"a routed address, which lies on lo with the prefix length 32 or 128."},
+			{Name: "CredentialsFile", Kind: attr.Path,
+				Description: "For the API of AWS or Hetzner. Empty: " + cloud.CredentialsFile + "."},
 		},
 		Limits: &v1.Limits{
 			MonitorInterval: attr.Seconds(10), OfflineMonitorInterval: attr.Seconds(60),
@@ -42,7 +49,8 @@ var ipKind = host.Kind{
 	},
 	Notes: "If another program removes the address, the agent restores it, up to restartLimit times. To detect a" +
 		" pulled cable, make it require a NIC, MultiNIC or Subnet resource. The agent removes the address " +
-		"from a card that is switched off, so that it does not return with the card.",
+		"from a card that is switched off, so that it does not return with the card. " +
+		"[Routed addresses](routed-addresses.md) have their own page.",
 	Check: func(a map[string]string) []error {
 		errs := checkDevice(a["Device"])
 		p, err := netip.ParsePrefix(a["Address"])
@@ -58,6 +66,10 @@ var ipKind = host.Kind{
 		case p.Bits() == 0:
 			errs = append(errs, attr.FaultOf("Address",
 				"a prefix length of 0 would put all addresses on the local network"))
+		default:
+			if _, err := ParseMove(a["Move"], p); err != nil {
+				errs = append(errs, attr.FaultOf("Move", "%w", err))
+			}
 		}
 		return errs
 	},
@@ -71,6 +83,13 @@ func runIP(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 		return host.Failed(err)
 	}
 	ip := address{h: h, prefix: p, device: c.Attributes["Device"], key: host.KeyOf(c)}
+	switch m, err := ParseMove(c.Attributes["Move"], p); {
+	case err != nil:
+		return host.Failed(err)
+	case m.IsRouted():
+		ip.device = loopback
+		return runRouted(ctx, ip, lureOf(ip, m, c.Attributes), c)
+	}
 	if ip.device == "" {
 		if ip.device, err = cardFor(p.Addr()); err != nil {
 			return host.Failed(err)
@@ -209,7 +228,7 @@ func (a address) online(ctx context.Context) error {
 	}
 	defer w.close()
 	if !has {
-		who, err := w.probe(ctx, a.prefix.Addr())
+		who, err := w.holder(ctx, link, a.prefix.Addr())
 		switch {
 		case err != nil:
 			return fmt.Errorf("can't check whether %s is in use: %w", a.prefix.Addr(), err)

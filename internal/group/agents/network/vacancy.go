@@ -37,7 +37,7 @@ func Vacancy(ctx context.Context, address netip.Addr) (card, holder string, err 
 		return "", "", err
 	}
 	defer w.close()
-	who, err := w.probe(ctx, address)
+	who, err := w.holder(ctx, link, address)
 	if err != nil {
 		return "", "", fmt.Errorf("can't check whether %s is in use: %w", address, err)
 	}

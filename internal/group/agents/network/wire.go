@@ -1,6 +1,7 @@
 package network
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -72,9 +73,28 @@ func (w *wire) send(to net.HardwareAddr, ether uint16, payload []byte) error {
 	return unix.Sendto(w.fd, frame, 0, &unix.SockaddrLinklayer{Protocol: swap16(ether), Ifindex: w.index, Halen: 6})
 }
 
+// holder returns the hardware address of the machine that has an address, or nil. With proxy ARP a router answers every
+// probe. It gives itself away by answering for an address of this node, too.
+func (w *wire) holder(ctx context.Context, link netlink.Link, a netip.Addr) (net.HardwareAddr, error) {
+	who, err := w.probe(ctx, a, nil)
+	if who == nil || err != nil {
+		return nil, err
+	}
+	own, err := netlink.AddrList(link, netlink.FAMILY_V4)
+	if len(own) == 0 || err != nil {
+		return who, nil
+	}
+	ownAddress, _ := netip.AddrFromSlice(own[0].IP)
+	proxy, err := w.probe(ctx, ownAddress.Unmap(), nil)
+	if err != nil || !bytes.Equal(proxy, who) {
+		return who, nil
+	}
+	return w.probe(ctx, a, proxy) // a real holder may have been slower
+}
+
 // probe asks who has an IPv4 address, as RFC 5227 says, and returns the hardware address of whoever answers for it; nil
-// if nobody does within probeTime. IPv6 is not asked for.
-func (w *wire) probe(ctx context.Context, a netip.Addr) (net.HardwareAddr, error) {
+// if nobody but proxy does within probeTime. IPv6 is not asked for.
+func (w *wire) probe(ctx context.Context, a netip.Addr, proxy net.HardwareAddr) (net.HardwareAddr, error) {
 	if w.fd < 0 || !a.Is4() {
 		return nil, nil
 	}
@@ -108,7 +128,7 @@ func (w *wire) probe(ctx context.Context, a netip.Addr) (net.HardwareAddr, error
 		if err != nil {
 			return nil, err
 		}
-		if who := w.claims(buf[:n], a); who != nil {
+		if who := w.claims(buf[:n], a); who != nil && !bytes.Equal(who, proxy) {
 			return who, nil
 		}
 	}

@@ -1,0 +1,110 @@
+package cloud
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"strconv"
+
+	"github.com/hetznercloud/hcloud-go/v2/hcloud"
+
+	"github.com/holdfast-ha/holdfast/internal/base/credentials"
+	"github.com/holdfast-ha/holdfast/internal/linux/firmware"
+)
+
+// Hetzner moves a floating IP of Hetzner Cloud.
+func Hetzner(address netip.Addr, file string) Router { return &hetzner{address: address, file: file} }
+
+type hetzner struct {
+	address netip.Addr
+	file    string
+
+	// All that follows is as of the last look.
+	api      *hcloud.Client
+	server   int64
+	floating *hcloud.FloatingIP
+}
+
+// prepare reads the file for each look, so that a new token needs no restart.
+func (r *hetzner) prepare() error {
+	text, err := credentials.ReadFile(r.file)
+	if err != nil {
+		return refuse("%w; it needs a line token=… with a token that may write", err)
+	}
+	var token, endpoint, server string
+	fields := map[string]*string{"token": &token, "endpoint": &endpoint, "server_id": &server}
+	if err := credentials.Parse(text, "hcloud_", fields); err != nil {
+		return refuse("%s: %w", r.file, err)
+	}
+	address := credentials.Endpoint(cmp.Or(endpoint, hcloud.Endpoint))
+	if token == "" || address == nil {
+		return refuse("%s needs a line token=…, and any endpoint must be like %s", r.file, hcloud.Endpoint)
+	}
+	if r.server, err = strconv.ParseInt(cmp.Or(server, firmware.Read().HetznerServer()), 10, 64); err != nil {
+		return refuse("the firmware names no server of Hetzner Cloud: write its number into %s, as server_id=…", r.file)
+	}
+	// The keeper repeats calls, and knows whether this node still owns the address.
+	r.api = hcloud.NewClient(hcloud.WithToken(token), hcloud.WithEndpoint(address.String()),
+		hcloud.WithApplication("holdfast", ""), hcloud.WithRetryOpts(hcloud.RetryOpts{MaxRetries: 0}))
+	return nil
+}
+
+func (r *hetzner) Look(ctx context.Context) (elsewhere string, _ error) {
+	if err := r.prepare(); err != nil {
+		return "", err
+	}
+	all, err := r.api.FloatingIP.All(ctx)
+	if err != nil {
+		return "", hetznerError(err)
+	}
+	for _, f := range all {
+		ip := r.address.AsSlice()
+		if !f.IP.Equal(ip) && (f.Network == nil || !f.Network.Contains(ip)) { // a floating IPv6 is a network
+			continue
+		}
+		switch r.floating = f; {
+		case f.Blocked:
+			return "", fmt.Errorf("the floating IP %s is blocked: ask Hetzner", r.address)
+		case f.Server == nil:
+			return "no server", nil
+		case f.Server.ID != r.server:
+			return fmt.Sprint("server ", f.Server.ID), nil
+		}
+		return "", nil
+	}
+	return "", refuse("the token's project at Hetzner has no floating IP %s", r.address)
+}
+
+func (r *hetzner) Claim(ctx context.Context) error {
+	_, _, err := r.api.FloatingIP.Assign(ctx, r.floating, &hcloud.Server{ID: r.server})
+	return hetznerError(err)
+}
+
+func (r *hetzner) Drill(ctx context.Context) (proven string, _ error) {
+	if _, err := r.Look(ctx); err != nil {
+		return "", err
+	}
+	server, _, err := r.api.Server.GetByID(ctx, r.server)
+	if err != nil {
+		return "", hetznerError(err)
+	}
+	if server == nil {
+		return "", refuse("the token's project at Hetzner has no server %d", r.server)
+	}
+	// An update without fields changes nothing, but needs a token that may write.
+	_, _, err = r.api.FloatingIP.Update(ctx, r.floating, hcloud.FloatingIPUpdateOpts{})
+	return fmt.Sprintf("Hetzner would let server %d take %s", r.server, r.address), hetznerError(err)
+}
+
+func hetznerError(err error) error {
+	if err == nil {
+		return nil
+	}
+	refused := hcloud.IsError(err, hcloud.ErrorCodeUnauthorized, hcloud.ErrorCodeForbidden, hcloud.ErrorCodeNotFound,
+		hcloud.ErrorCodeInvalidInput, "token_readonly")
+	if err = fmt.Errorf("the API of Hetzner: %w", err); refused {
+		return refusal{err}
+	}
+	return err
+}

@@ -1,0 +1,141 @@
+package network
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+)
+
+// announceLimit is how long a start waits for the route.
+const announceLimit = 5 * time.Second
+
+// established is how both daemons call a session that works.
+const established = "Established"
+
+// An announcement is a route of BGP. The node's own BIRD or FRR announces each address of the loopback card, so
+// Holdfast only checks that. If it told the daemon, the route could outlive the lease.
+type announcement struct {
+	place  host.Place
+	prefix netip.Prefix
+}
+
+// sessions are those of a routing daemon that are established, and how many of them have the route.
+type sessions struct{ established, withRoute int }
+
+func (a announcement) sessions(ctx context.Context) (sessions, error) {
+	s, birdErr := a.askBIRD(ctx)
+	if birdErr == nil {
+		return s, nil
+	}
+	s, frrErr := a.askFRR(ctx)
+	if frrErr != nil {
+		return s, fmt.Errorf("neither BIRD nor FRR answers: %w; %w", birdErr, frrErr)
+	}
+	return s, nil
+}
+
+func (a announcement) askBIRD(ctx context.Context) (s sessions, _ error) {
+	table, err := a.place.Tool(ctx, "birdc", "-r", "show", "protocols")
+	if err != nil {
+		return s, err
+	}
+	for line := range strings.Lines(table) {
+		columns := strings.Fields(line) // the name, the protocol, and four more
+		if len(columns) < 2 || columns[1] != "BGP" || !slices.Contains(columns, established) {
+			continue
+		}
+		s.established++
+		// It fails for a route that it lacks.
+		routes, _ := a.place.Tool(ctx, "birdc", "-r", "show", "route", a.prefix.String(), "export", columns[0])
+		if strings.Contains(routes, "\n"+a.prefix.String()+" ") {
+			s.withRoute++
+		}
+	}
+	return s, nil
+}
+
+func (a announcement) askFRR(ctx context.Context) (s sessions, _ error) {
+	family := "ipv4"
+	if a.prefix.Addr().Is6() {
+		family = "ipv6"
+	}
+	show := func(what string, answer any) error {
+		text, err := a.place.Tool(ctx, "vtysh", "-d", "bgpd", "-c", "show bgp "+family+" unicast "+what+" json")
+		if err != nil {
+			return err
+		}
+		_, text, _ = strings.Cut(text, "{") // warnings come first
+		return json.NewDecoder(strings.NewReader("{" + text)).Decode(answer)
+	}
+	var summary struct {
+		Peers map[string]struct{ State string }
+	}
+	type advertised struct{ AdvertisedTo map[string]any }
+	var route struct {
+		advertised // older versions have it here
+		Paths      []advertised
+	}
+	if err := errors.Join(show("summary", &summary), show(a.prefix.String(), &route)); err != nil {
+		return s, err
+	}
+	for _, peer := range summary.Peers {
+		if peer.State == established {
+			s.established++
+		}
+	}
+	for _, path := range append(route.Paths, route.advertised) {
+		s.withRoute = max(s.withRoute, len(path.AdvertisedTo))
+	}
+	return s, nil
+}
+
+// check fails if this node's daemon is at fault. Without a session the router may be, and no move would help.
+func (a announcement) check(ctx context.Context) (s sessions, err error) {
+	ctx, cancel := context.WithTimeout(ctx, announceLimit)
+	defer cancel()
+	err = host.Persist(ctx, func(ctx context.Context) (err error) {
+		if s, err = a.sessions(ctx); err == nil && s.established > 0 && s.withRoute == 0 {
+			return fmt.Errorf("the routing daemon does not announce %s: let it export the addresses of lo", a.prefix)
+		}
+		return err
+	})
+	return s, err
+}
+
+func (a announcement) begin(ctx context.Context) error {
+	_, err := a.check(ctx)
+	return err
+}
+
+func (a announcement) monitor(ctx context.Context, _ bool) (agent.Result, error) {
+	switch s, err := a.check(ctx); {
+	case err != nil:
+		return host.IsFailing("%v", err)
+	case s.withRoute == 0:
+		return host.IsImpaired("no session of BGP is established, so no router knows %s", a.prefix.Addr())
+	}
+	return host.IsUp()
+}
+
+func (announcement) remains() bool { return false }
+
+func (announcement) end(context.Context) error { return nil }
+
+func (a announcement) drill(ctx context.Context, d *host.Findings) {
+	switch s, err := a.sessions(ctx); {
+	case err != nil:
+		d.Fails("Move: %v", err)
+	case s.established == 0:
+		d.Fails("Move: no session of BGP is established")
+	default:
+		d.OK("a session of BGP is established; only a start shows whether it takes %s", a.prefix)
+	}
+}
