@@ -279,7 +279,12 @@ func (c *checker) uniqueValue(at, p protoyaml.Path, t *v1.ResourceType, a *v1.At
 			c.fault(at, fmt.Sprintf("%s is the address of %s", prefix.Addr(), who), "give the service an address of its own: it moves between nodes")
 		}
 	}
-	if !a.GetUnique() {
+	// A load balancer would send the clients of two addresses with one probe to the nodes of both.
+	isProbe := t.GetName() == "IP" && a.GetName() == "Move" && strings.HasPrefix(strings.ToLower(value), "probe:")
+	if isProbe {
+		key = strings.ToLower(value)
+	}
+	if !a.GetUnique() && !isProbe {
 		return
 	}
 	id := [3]string{t.GetName(), a.GetName(), key}

@@ -143,6 +143,13 @@ func TestRoutedByProbe(t *testing.T) {
 	s.create("probe:9000")
 	s.loses("n1", "n2")
 
+	t.Log("no other service gets its port, and a listener that hangs is replaced")
+	s.refuses("n2", "holdfast service create address front --address 192.0.2.10/32 --set address_move=probe:9000 --yes",
+		"probe:9000 is also the Move")
+	s.says("n2", "kill -STOP $(pgrep -f '[a]nswer-probes 9000')") // the node sees only its own processes
+	s.in(s.netns, "until curl --noproxy '*' -sm 1 http://"+s.addressOf("n2")+":9000/; do sleep 0.2; done")
+	s.order()
+
 	t.Log("the listener outlives clusterd, and ends with the lease")
 	probe := "curl --noproxy '*' -sm 1 http://" + s.addressOf("n2") + ":9000/"
 	s.says("n2", "kill -KILL $(cat /run/holdfast/clusterd.lock)")

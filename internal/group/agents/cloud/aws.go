@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 )
 
 // An instance is this machine, as AWS knows it.
@@ -87,6 +89,8 @@ type awsRoute struct {
 	tables []string
 	// own is the network interface, once it is known.
 	own string
+	// present are the tables that had the route at the last look.
+	present []string
 }
 
 type route struct {
@@ -117,6 +121,8 @@ func (r *awsRoute) Look(ctx context.Context) (elsewhere string, _ error) {
 			return "", err
 		}
 	}
+	r.present = nil
+	var lack error
 	for _, table := range r.tables {
 		var answer struct {
 			Routes []route `xml:"routeTableSet>item>routeSet>item"`
@@ -126,13 +132,21 @@ func (r *awsRoute) Look(ctx context.Context) (elsewhere string, _ error) {
 		}
 		i := slices.IndexFunc(answer.Routes, func(x route) bool { return cmp.Or(x.To4, x.To6) == r.destination() })
 		if i < 0 {
-			return "", refuse("%s has no route to %s: create one to any node", table, r.destination())
+			lack = fmt.Errorf("%s has no route to %s: create one to any node", table, r.destination())
+			continue
 		}
+		r.present = append(r.present, table)
 		if to := answer.Routes[i].Interface; to != r.own {
 			elsewhere = fmt.Sprintf("%s in %s", cmp.Or(to, "no network interface"), table)
 		}
 	}
-	return elsewhere, nil
+	switch {
+	case len(r.present) == 0:
+		return "", refusal{lack}
+	case elsewhere != "": // the clients behind the other tables need not suffer from a lack
+		return elsewhere, nil
+	}
+	return "", lack
 }
 
 func (r *awsRoute) Claim(ctx context.Context) error { return r.replace(ctx) }
@@ -145,7 +159,7 @@ func (r *awsRoute) replace(ctx context.Context, more ...string) error {
 	if r.address.Is6() {
 		family = "DestinationIpv6CidrBlock"
 	}
-	for _, table := range r.tables {
+	for _, table := range r.present {
 		pairs := []string{"RouteTableId", table, family, r.destination(), "NetworkInterfaceId", r.own}
 		if err := r.call(ctx, nil, "ReplaceRoute", append(pairs, more...)...); err != nil {
 			return err
@@ -157,6 +171,9 @@ func (r *awsRoute) replace(ctx context.Context, more ...string) error {
 func (r *awsRoute) Drill(ctx context.Context) (proven string, _ error) {
 	if _, err := r.Look(ctx); err != nil {
 		return "", err
+	}
+	if len(r.present) < len(r.tables) {
+		return "", refuse("only %s has a route to %s: create one in each table", human.List(r.present), r.destination())
 	}
 	return "AWS would route " + r.destination() + " to " + r.own, r.replace(ctx, "DryRun", "true")
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/firmware"
 )
 
-// Hetzner moves a floating IP of Hetzner Cloud.
+// Hetzner moves a floating IPv4 address of Hetzner Cloud.
 func Hetzner(address netip.Addr, file string) Router { return &hetzner{address: address, file: file} }
 
 type hetzner struct {
@@ -41,8 +41,9 @@ func (r *hetzner) prepare() error {
 	if token == "" || address == nil {
 		return refuse("%s needs a line token=…, and any endpoint must be like %s", r.file, hcloud.Endpoint)
 	}
-	if r.server, err = strconv.ParseInt(cmp.Or(server, firmware.Read().HetznerServer()), 10, 64); err != nil {
-		return refuse("the firmware names no server of Hetzner Cloud: write its number into %s, as server_id=…", r.file)
+	// The firmware comes first, since people copy the file from node to node.
+	if r.server, err = strconv.ParseInt(cmp.Or(firmware.Read().HetznerServer(), server), 10, 64); err != nil {
+		return refuse("the firmware names no server of Hetzner Cloud, and %s lacks a line like server_id=4711", r.file)
 	}
 	// The keeper repeats calls, and knows whether this node still owns the address.
 	r.api = hcloud.NewClient(hcloud.WithToken(token), hcloud.WithEndpoint(address.String()),
@@ -59,8 +60,7 @@ func (r *hetzner) Look(ctx context.Context) (elsewhere string, _ error) {
 		return "", hetznerError(err)
 	}
 	for _, f := range all {
-		ip := r.address.AsSlice()
-		if !f.IP.Equal(ip) && (f.Network == nil || !f.Network.Contains(ip)) { // a floating IPv6 is a network
+		if !f.IP.Equal(r.address.AsSlice()) {
 			continue
 		}
 		switch r.floating = f; {

@@ -117,6 +117,8 @@ func (v *vpc) act(w http.ResponseWriter, r *http.Request) {
 			<macAddress>02:00:00:00:00:01</macAddress><sourceDestCheck>%v</sourceDestCheck><privateIpAddressesSet>
 			<item><privateIpAddress>%s</privateIpAddress></item></privateIpAddressesSet></item></networkInterfaceSet>
 			</R>`, v.filters, secondary)
+	case r.FormValue("RouteTableId.1") == "rtb-empty":
+		fmt.Fprint(w, "<R></R>")
 	case action == "DescribeRouteTables":
 		fmt.Fprintf(w, `<R><routeTableSet><item><routeSet><item>
 			<destinationCidrBlock>192.0.2.9/32</destinationCidrBlock>
@@ -154,11 +156,20 @@ func TestAWS(t *testing.T) {
 		t.Errorf("with a key: %s", v.signedBy)
 	}
 
+	t.Log("a table without the route keeps no other from following")
+	v.routed, r = "eni-2", AWSRoute(address, []string{"rtb-empty", "rtb-1"}, file, card)
+	_, err := r.Drill(t.Context())
+	wantError(t, err, true, "only rtb-1 has a route")
+	if err := r.Claim(t.Context()); err != nil || v.routed != "eni-1" {
+		t.Errorf("the route leads to %s: %v", v.routed, err)
+	}
+	wantError(t, look(), false, "rtb-empty has no route")
+
 	write(t, file, "endpoint_url="+api.URL+"\nec2_metadata_service_endpoint="+api.URL)
 	moves(t, AWSAddress(address, file, card))
 	if !strings.Contains(v.signedBy, "=ROLE/") || !strings.Contains(v.signedBy, "/eu-north-1/ec2/") {
 		t.Errorf("with a role: %s", v.signedBy)
 	}
-	_, err := AWSRoute(address.Next(), []string{"rtb-1"}, file, card).Look(t.Context())
+	_, err = AWSRoute(address.Next(), []string{"rtb-1"}, file, card).Look(t.Context())
 	wantError(t, err, true, "rtb-1 has no route to 192.0.2.10/32")
 }

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -68,6 +69,8 @@ func ParseMove(text string, address netip.Prefix) (Move, error) {
 			address.Addr().BitLen())
 	case way == ByAWSAddress && !address.Addr().Is4():
 		return m, fmt.Errorf("AWS reassigns only IPv4 addresses: use %s", ByAWSRoute)
+	case way == ByHetzner && !address.Addr().Is4():
+		return m, errors.New("use an IPv4 address: Hetzner moves a whole IPv6 network, which groups may share")
 	}
 	return m, nil
 }

@@ -25,6 +25,7 @@ func TestParseMove(t *testing.T) {
 		"192.0.2.9/32 aws-route":                           "route tables",
 		"192.0.2.9/32 bgp:65000":                           "write one of",
 		"192.0.2.9/32 azure":                               "write one of",
+		"2001:db8::9/128 hetzner":                          "use an IPv4",
 		"2001:db8::9/128 aws-address":                      "only IPv4",
 	} {
 		address, move, _ := strings.Cut(text, " ")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -20,6 +19,9 @@ import (
 
 // ProbeCommand is the hidden command that runs [AnswerProbes].
 const ProbeCommand = "answer-probes"
+
+// answerLimit is how long the listener may take before it counts as hung.
+const answerLimit = 5 * time.Second
 
 // A probe is the listener by which a load balancer finds the node that has the address. It is a process in the group's
 // control group. So it outlives clusterd, and guard ends it with the lease.
@@ -55,14 +57,21 @@ func (p probe) isTaken(ctx context.Context) bool {
 }
 
 func (p probe) ask(ctx context.Context) error {
-	at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.port)
-	return host.Converse(ctx, "tcp", at.String(), func(net.Conn) error { return nil })
+	return host.Promptly(ctx, answerLimit, func(ctx context.Context) error {
+		return host.AskHTTP(ctx, &v1.Check{Http: fmt.Sprintf("http://127.0.0.1:%d/", p.port)})
+	})
 }
 
-func (p probe) monitor(_ context.Context, watch bool) (agent.Result, error) {
+func (p probe) monitor(ctx context.Context, watch bool) (agent.Result, error) {
+	const silent = "nothing answers the load balancer on port %d: %v"
 	r := p.Monitor(watch)
-	if r.State == v1.ResourceState_RESOURCE_STATE_OFFLINE { // not offline, since the address is still there
-		return host.IsFailing("nothing answers the load balancer on port %d: %s", p.port, r.Message)
+	switch r.State {
+	case v1.ResourceState_RESOURCE_STATE_OFFLINE: // the resource is not, since its address is still there
+		return host.IsFailing(silent, p.port, r.Message)
+	case v1.ResourceState_RESOURCE_STATE_ONLINE:
+		if err := host.Twice(ctx, p.ask); err != nil {
+			return host.IsFailing(silent, p.port, err)
+		}
 	}
 	return r, nil
 }
