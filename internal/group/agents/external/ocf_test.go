@@ -550,8 +550,9 @@ func TestOCFClean(t *testing.T) {
 		dir := t.TempDir()
 		p := fakeOCF(t, r,
 			"case $1 in",
-			"start) setsid sleep 1000 </dev/null >/dev/null 2>&1 & echo $! >"+dir+"/pid; until grep -qs sleep "+
-				"/proc/$!/cmdline; do :; done;;",
+			"start) setsid sleep 1000 </dev/null >/dev/null 2>&1 & echo $! >"+dir+"/pid",
+			// setsid's arguments have that word too, and a process has no arguments in the middle of an exec.
+			"  until grep -qsx sleep /proc/$!/comm && grep -qs sleep /proc/$!/cmdline; do :; done;;",
 			"stop) echo x >>"+dir+"/stops; ! grep -qs sleep /proc/$(cat "+dir+"/pid)/cmdline || exit 1;;",
 			"esac")
 		begin := func() {
