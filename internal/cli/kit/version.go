@@ -3,9 +3,14 @@ package kit
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 )
+
+// release is the number of the last release. packaging/build reads it from this line.
+const release = "0.9.0"
 
 // packaging/build sets these. Other builds report what the go command has recorded.
 var buildVersion, buildCommit, buildDate string
@@ -15,13 +20,27 @@ func Version() string {
 	if buildVersion != "" {
 		return buildVersion
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return versionOf("")
 	}
-	if commit := buildSetting("vcs.revision"); commit != "" {
-		return fmt.Sprintf("devel-%.12s", commit)
+	return versionOf(info.Main.Version)
+}
+
+// versionOf a build whose module has this version. As in the packages, only the commit with the release's tag has the
+// bare number. Others add their time and hash, so that two builds differ and sort.
+func versionOf(module string) string {
+	module, dirty := strings.CutSuffix(module, "+dirty")
+	version := release + "+devel"
+	if module == "v"+release {
+		version = release
+	} else if m := regexp.MustCompile(`(\d{14})-([0-9a-f]{7})[0-9a-f]{5}$`).FindStringSubmatch(module); m != nil {
+		version = release + "+" + m[1] + "." + m[2]
 	}
-	return "devel"
+	if dirty {
+		version += ".dirty"
+	}
+	return version
 }
 
 // LongVersion is what --version prints. The date is the commit's, so that a build can be reproduced.
