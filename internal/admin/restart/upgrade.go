@@ -8,7 +8,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,17 +26,11 @@ import (
 )
 
 const (
-	arbiterSocket = "/var/lib/holdfast-arbiter/arbiter.sock"
-	upgradeDir    = "/var/lib/holdfast-upgrade"
+	upgradeDir = "/var/lib/holdfast-upgrade"
 	// upgradeSignal is set on the node whose turn it is.
 	upgradeSignal = "holdfast-upgrade"
 	// settleLimit is how long the first check waits for something that passes, such as a copy's last seconds.
 	settleLimit = 10 * time.Second
-)
-
-var (
-	volumeDaemons = []string{"volumed", "iod", "vold"}
-	allDaemons    = slices.Concat([]string{"guard", "clusterd"}, volumeDaemons, []string{"arbiter"})
 )
 
 // Options are the flags of holdfast upgrade, and what the command knows.
@@ -63,12 +56,8 @@ type upgradeRun struct {
 // Run the upgrade, or the rest of one that was interrupted.
 func Run(ctx context.Context, s admin.Session, o Options) (err error) {
 	u := &upgradeRun{Session: s, Options: o}
-	switch {
-	case u.Timeout <= 0:
-		return failure.Usage("--timeout %v: give a time above 0", u.Timeout)
-	case os.Geteuid() != 0:
-		return &failure.Error{Code: errcode.NotAllowed, Message: "only root can restart the daemons",
-			Next: "run this as root"}
+	if err := o.check(); err != nil {
+		return err
 	}
 	if u.installed, err = os.Executable(); err != nil {
 		return err
@@ -89,10 +78,27 @@ func Run(ctx context.Context, s admin.Session, o Options) (err error) {
 	if u.record, err = upgrade.Load(upgradeDir); err != nil {
 		return err
 	}
-	// The administrator may be logged in at a service address, which is about to move.
-	signal.Ignore(unix.SIGHUP, unix.SIGPIPE)
+	outliveTerminal()
 	return u.steps(ctx)
 }
+
+func (o Options) check() error {
+	if o.Timeout <= 0 {
+		return failure.Usage("--timeout %v: give a time above 0", o.Timeout)
+	}
+	return needRoot()
+}
+
+func needRoot() error {
+	if os.Geteuid() != 0 {
+		return &failure.Error{Code: errcode.NotAllowed, Message: "only root can restart the daemons",
+			Next: "run this as root"}
+	}
+	return nil
+}
+
+// outliveTerminal, because the administrator may be logged in at a service address, which is about to move.
+func outliveTerminal() { signal.Ignore(unix.SIGHUP, unix.SIGPIPE) }
 
 func (u *upgradeRun) steps(ctx context.Context) error {
 	old := u.outdated(allDaemons...)
@@ -152,50 +158,7 @@ func (u *upgradeRun) steps(ctx context.Context) error {
 
 func (u *upgradeRun) say(format string, args ...any) { fmt.Fprintf(u.Out, format+"\n", args...) }
 
-// daemonProcess returns the number of a daemon's process, or 0.
-func daemonProcess(daemon string) int {
-	if daemon == "arbiter" {
-		return listener(arbiterSocket)
-	}
-	return supervise.Holder(filepath.Join(runDir, daemon+".lock"))
-}
-
-// listener returns the number of the process that serves a unix socket, or 0.
-func listener(path string) int {
-	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-	if err != nil {
-		return 0
-	}
-	defer unix.Close(fd)
-	if unix.Connect(fd, &unix.SockaddrUnix{Name: path}) != nil {
-		return 0
-	}
-	peer, err := unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
-	if err != nil {
-		return 0
-	}
-	return int(peer.Pid)
-}
-
-func mainProcess(ctx context.Context, unit string) int {
-	pid, _ := strconv.Atoi(systemctl.Show(ctx, unit, "MainPID"))
-	return pid
-}
-
-func daemonProgram(daemon string) string {
-	return fmt.Sprintf("/proc/%d/exe", daemonProcess(daemon))
-}
-
-// outdated returns those of the daemons that run another program than the installed one.
-func (u *upgradeRun) outdated(daemons ...string) (old []string) {
-	installed, _ := os.Stat(u.installed)
-	for _, d := range daemons {
-		if runs, err := os.Stat(daemonProgram(d)); err == nil && !os.SameFile(runs, installed) {
-			old = append(old, d)
-		}
-	}
-	return old
-}
+func (u *upgradeRun) outdated(daemons ...string) []string { return outdated(u.installed, daemons...) }
 
 // checkUnits makes sure that systemd will start this very program for each daemon that is to stop.
 func (u *upgradeRun) checkUnits(ctx context.Context) error {
@@ -531,10 +494,14 @@ func (u *upgradeRun) rejoin(ctx context.Context) error {
 	})
 }
 
-// until waits until nothing is missing any more, and shows what is.
 func (u *upgradeRun) until(ctx context.Context, limit time.Duration, missing func() []string) error {
+	return until(ctx, u.Session, limit, missing)
+}
+
+// until waits until nothing is missing any more, and shows what is.
+func until(ctx context.Context, s admin.Session, limit time.Duration, missing func() []string) error {
 	end := time.Now().Add(limit)
-	return u.Until(ctx, func() (bool, error) {
+	return s.Until(ctx, func() (bool, error) {
 		why := missing()
 		if len(why) == 0 {
 			return true, nil
@@ -543,7 +510,7 @@ func (u *upgradeRun) until(ctx context.Context, limit time.Duration, missing fun
 			return false, &failure.Error{Code: errcode.WaitedTooLong,
 				Message: fmt.Sprintf("after %v: %s", limit, strings.Join(why, "; "))}
 		}
-		u.Show("    waiting: " + why[0])
+		s.Show("    waiting: " + why[0])
 		return false, nil
 	})
 }

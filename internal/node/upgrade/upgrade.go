@@ -1,9 +1,11 @@
 // Package upgrade decides whether a node may be restarted with another program, and whether it is back. It also keeps
-// the previous program for a way back. holdfast upgrade, in package cli, does the steps.
+// the previous program for a way back, and orders the machines of a whole cluster. Package restart does the steps.
 //
 //	U1  a node leaves only if every group and every volume goes on without it
 //	U2  an upgrade has ended only when all that ran before runs again, and mirrors are complete
 //	U3  no program is put back that the cluster would refuse
+//	U4  a whole cluster begins only if each machine is the one that is meant, and has the same version installed
+//	U5  an unfinished machine comes before all others, and an arbiter after all nodes
 //
 // The caller owes it answers of the API; those of every release will do.
 package upgrade
@@ -26,8 +28,8 @@ type Cluster struct {
 
 func (c Cluster) node() string { return c.Status.GetSource().GetNode() }
 
-// unwell lists what is wrong with the cluster, or still under way.
-func (c Cluster) unwell() (why []string) {
+// Unwell lists what is wrong with the cluster, or still under way.
+func (c Cluster) Unwell() (why []string) {
 	if c.Status.GetHealth() != v1.Health_HEALTH_HEALTHY {
 		why = append(why, "the cluster is "+c.Status.GetVerdict())
 	}
@@ -50,7 +52,7 @@ func (c Cluster) unwell() (why []string) {
 // MayEvacuate lists the reasons against moving the node's groups away and stopping it (U1). preview is the simulation
 // of that.
 func (c Cluster) MayEvacuate(preview *v1.SimulateResponse) []string {
-	why := c.unwell()
+	why := c.Unwell()
 	for _, step := range preview.GetSteps() {
 		if step.GetNote() != "" {
 			why = append(why, step.GetNote())
@@ -95,7 +97,7 @@ const detachProtocol = 2
 // MayDetach lists the reasons against stopping the node while its groups run on (U1). protocol is the highest that the
 // running program speaks.
 func (c Cluster) MayDetach(protocol uint32) []string {
-	why := c.unwell()
+	why := c.Unwell()
 	if protocol < detachProtocol {
 		why = append(why, "the running release may stop services when it detaches")
 	}
@@ -116,7 +118,7 @@ type Before struct {
 
 // Note what runs now.
 func (c Cluster) Note() *Before {
-	b := &Before{Online: map[string][]string{}, Well: len(c.unwell()) == 0}
+	b := &Before{Online: map[string][]string{}, Well: len(c.Unwell()) == 0}
 	for _, g := range c.Status.GetGroups() {
 		b.Online[g.GetName()] = online(g)
 	}
@@ -155,7 +157,7 @@ func (c Cluster) Missing(b *Before) (why, start []string) {
 		}
 	}
 	if b.Well {
-		why = append(why, c.unwell()...)
+		why = append(why, c.Unwell()...)
 	}
 	return why, start
 }
