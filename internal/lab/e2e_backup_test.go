@@ -141,7 +141,7 @@ func TestBackupsOfAService(t *testing.T) {
 	fresh := newServiceLab(t)
 	restore := backupShell + "cp " + r.home + "/key " + r.home + `/login .; truncate -s 1G d1 d2
 		restore="holdfast backup restore ` + r.home + `/good --key-file key --service -y"
-		restore="$restore --disk n2:$PWD/d2 --disk n1:$PWD/d1"
+		restore="$restore --disk n2:$PWD/d2 --disk n1:$PWD/d1 --dir /run/moved --address-move arp"
 		`
 	fresh.says("n1", restore+`$restore --bandwidth 100k &
 		await 'holdfast volume list | grep data.restoring'; kill -9 $!`)
@@ -149,6 +149,7 @@ func TestBackupsOfAService(t *testing.T) {
 		"--address 10.77.1.150/24", "no recipe has made")
 	fresh.says("n1", restore+"$restore; holdfast service show shop", "shop runs on", "nightly")
 	fresh.says("n1", "holdfast volume key list", "shop/data")
+	fresh.says("n1", "holdfast service show shop --export", "/run/moved", "address_move: arp")
 	fresh.says("n3", `$(cat login) -Atc 'SELECT count(*) FROM orders'`, "1001")
 }
 

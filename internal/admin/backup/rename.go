@@ -21,8 +21,7 @@ func (s *ServiceRestore) rename(ctx context.Context, r *v1.Recipe) error {
 		return failure.Usage("%q can't name a service", q.Name).
 			Then("write a small letter, then up to 31 small letters, digits, - and _")
 	}
-	scripts := r.GetInitialize() + "\n" + r.GetAdopt()
-	if recipe.Uses(scripts, "dir") || recipe.Uses(scripts, "data") {
+	if namesItsDirectory(r) {
 		return failure.Conflict("the data of %s name their directory, so a copy would work on the original's files",
 			original).Then("fetch files with holdfast backup mount, or restore it under its own name")
 	}
@@ -31,13 +30,19 @@ func (s *ServiceRestore) rename(ctx context.Context, r *v1.Recipe) error {
 			return err
 		}
 	}
-	if q.Dir != "" {
-		q.Dir = path.Join(path.Dir(q.Dir), q.Name)
+	if dir := s.definition.GetDir(); q.Dir == "" && dir != "" {
+		q.Dir = path.Join(path.Dir(dir), q.Name)
 	}
 	if recipe.Uses(r.GetInitialize(), "name") {
 		s.login = cmp.Or(s.login, original)
 	}
 	return nil
+}
+
+// namesItsDirectory says whether a recipe may have written the directory's path into the data.
+func namesItsDirectory(r *v1.Recipe) bool {
+	scripts := r.GetInitialize() + "\n" + r.GetAdopt()
+	return recipe.Uses(scripts, "dir") || recipe.Uses(scripts, "data")
 }
 
 // requireStopped is for a guest. Its disk has its addresses, and nothing outside can change them.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -28,10 +29,12 @@ const tagUnstarted = "backup.unstarted"
 type ServiceRestore struct {
 	Node
 	Chosen Chosen
-	// Request has what differs from the original: name, disks, nodes, address.
+	// Request has what differs from the original: name, directory, disks, nodes, address.
 	Request *v1.CreateServiceRequest
 	// Create carries a creation out, with its checks and questions. It prints the result unless it has an original.
 	Create func(context.Context, *v1.CreateServiceRequest) error
+	// AddressMove replaces the original's way to move its address, which belongs to its network.
+	AddressMove string
 	// Resumed: the caller has begun this very restore, so a service with the backup's data is its result.
 	Resumed bool
 
@@ -99,7 +102,14 @@ func (s *ServiceRestore) completeRequest(ctx context.Context) error {
 	}
 	s.original.RecipeDigest = recipe.Digest(r) // a backup outlives releases
 	q, d := s.Request, &s.definition
-	q.Recipe, q.Dir, q.Parameters = d.GetRecipe(), d.GetDir(), d.GetParameters()
+	q.Recipe, q.Parameters = d.GetRecipe(), map[string]string{}
+	maps.Copy(q.Parameters, d.GetParameters())
+	if s.AddressMove != "" {
+		q.Parameters[recipe.AddressMove] = s.AddressMove
+	}
+	if q.Dir != "" && q.Dir != d.GetDir() && namesItsDirectory(r) {
+		return failure.Conflict("the data of %s name their directory", d.GetName()).Then("leave out --dir")
+	}
 	q.Name = cmp.Or(q.Name, d.GetName())
 	q.Address = cmp.Or(q.Address, d.GetAddress())
 	q.Size = fmt.Sprint(s.Chosen.Volumes[0].Size)
@@ -111,6 +121,7 @@ func (s *ServiceRestore) completeRequest(ctx context.Context) error {
 	if q.Name != d.GetName() {
 		return s.rename(ctx, r)
 	}
+	q.Dir = cmp.Or(q.Dir, d.GetDir())
 	return nil
 }
 

@@ -23,6 +23,7 @@ type restore struct {
 	mirrors                       uint32
 	service, configuration, plain bool
 	unlock                        []string
+	addressMove                   string
 	creation                      v1.CreateServiceRequest
 }
 
@@ -62,6 +63,8 @@ runs beside the original.
 	f.StringSliceVar(&s.creation.Nodes, "node", nil, "with --service: a node that may run it")
 	kit.Must(c.RegisterFlagCompletionFunc("node", a.Complete(kit.NodeNames)))
 	f.StringVar(&s.creation.Address, "address", "", "with --service: its address (default: as the original)")
+	f.StringVar(&s.addressMove, "address-move", "", "with --service: how its address moves (default: as the original)")
+	f.StringVar(&s.creation.Dir, "dir", "", "with --service: where its data are mounted (default: as the original)")
 	f.BoolVar(&s.creation.NoFirewall, "no-firewall", false, "with --service: neither open nor check its ports")
 	w.withRepository(c, func(ctx context.Context, r *repo.Repository, args []string) error {
 		if err := checkGoal(c); err != nil {
@@ -92,7 +95,8 @@ func checkGoal(c *cobra.Command) error {
 		return kit.Usage("use one of --service, --to-volume, --to-file and --configuration").Hint(c)
 	}
 	for _, needs := range [][2]string{{"mirrors", "to-volume"}, {"disk", "service"}, {"erase", "service"},
-		{"node", "service"}, {"address", "service"}, {"no-firewall", "service"}, {"name", "service"}} {
+		{"node", "service"}, {"address", "service"}, {"no-firewall", "service"}, {"name", "service"},
+		{"address-move", "service"}, {"dir", "service"}} {
 		if isSet(needs[0]) && !isSet(needs[1]) {
 			return kit.Usage("--%s needs --%s", needs[0], needs[1])
 		}
@@ -152,6 +156,7 @@ func (s *restore) restoreService(ctx context.Context, c backup.Chosen) error {
 	quiet := *s.App
 	quiet.Out, quiet.Output = io.Discard, "table"
 	procedure := &backup.ServiceRestore{Node: n, Chosen: c, Request: &s.creation}
+	procedure.AddressMove = s.addressMove
 	procedure.Create = func(ctx context.Context, q *v1.CreateServiceRequest) error {
 		if q.GetOriginal() != nil {
 			return servicecmd.Create(ctx, &quiet, cluster, q, s.Agreed())
