@@ -1249,6 +1249,11 @@ components:
           items:
             $ref: '#/components/schemas/Notifier'
           type: array
+        pointSites:
+          additionalProperties:
+            type: string
+          description: The zone of each coordination point, by its name. From protocol 4 on.
+          type: object
         preferredFencing:
           $ref: '#/components/schemas/PreferredFencing'
           description: Which side of an even split should win.
@@ -1406,6 +1411,11 @@ components:
         stopping:
           description: 'This node''s lease is over, and what runs here is being stopped: others may have it already.'
           type: boolean
+        zones:
+          additionalProperties:
+            type: string
+          description: The zone of each node that has one, member or not.
+          type: object
       type: object
     CollectLoadRequest:
       properties:
@@ -2727,6 +2737,11 @@ components:
         moves:
           items:
             $ref: '#/components/schemas/PlexMove'
+          type: array
+        notes:
+          description: Warnings of copies that end up in one zone.
+          items:
+            type: string
           type: array
       type: object
     Event:
@@ -5427,6 +5442,24 @@ components:
             $ref: '#/components/schemas/VolumeInfo'
           type: array
       type: object
+    ListZonesRequest:
+      properties: {}
+      type: object
+    ListZonesResponse:
+      properties:
+        conditions:
+          description: Those of the status that are about zones.
+          items:
+            $ref: '#/components/schemas/Condition'
+          type: array
+        source:
+          $ref: '#/components/schemas/Source'
+        zones:
+          description: By name. A last one without a name has the nodes and points whose zone is not known.
+          items:
+            $ref: '#/components/schemas/ZoneInfo'
+          type: array
+      type: object
     LoadInfo:
       description: LoadInfo is one dimension of what a node has to give.
       properties:
@@ -6015,7 +6048,7 @@ components:
           description: Kept back from placement, by dimension; must be less than the capacity.
           type: object
         site:
-          description: For preferred fencing by site.
+          description: 'Its zone: an availability zone, a fire compartment or a building.'
           type: string
         weight:
           description: For preferred fencing by node weight.
@@ -6104,6 +6137,11 @@ components:
     NodeNames:
       properties:
         nodes:
+          items:
+            type: string
+          type: array
+        points:
+          description: Coordination points that fail with them.
           items:
             type: string
           type: array
@@ -7221,6 +7259,9 @@ components:
         state:
           $ref: '#/components/schemas/Assurance'
           description: The worst of its evidence.
+        zone:
+          description: The zone whose loss it is about.
+          type: string
       type: object
     ProtectDevicesRequest:
       properties:
@@ -10447,6 +10488,34 @@ components:
     SetVolumeUserResponse:
       properties: {}
       type: object
+    SetZoneRequest:
+      properties:
+        nodes:
+          items:
+            type: string
+          type: array
+        points:
+          items:
+            type: string
+          type: array
+        zone:
+          description: 'Empty: their zone is not known any more.'
+          type: string
+      type: object
+    SetZoneResponse:
+      properties:
+        changes:
+          items:
+            $ref: '#/components/schemas/Change'
+          type: array
+        configRevision:
+          format: uint64
+          type: string
+        notes:
+          items:
+            $ref: '#/components/schemas/Fault'
+          type: array
+      type: object
     Severity:
       description: Severity of an event.
       enum:
@@ -10980,6 +11049,11 @@ components:
           description: Where each group is in the end.
           items:
             $ref: '#/components/schemas/SimulatedGroup'
+          type: array
+        promises:
+          description: 'If the only step is the loss of a zone of a live cluster: what survives it, as in the status.'
+          items:
+            $ref: '#/components/schemas/Promise'
           type: array
         remarks:
           description: What the verdict says beyond the moves of groups.
@@ -12697,6 +12771,9 @@ components:
         vacateObstacle:
           description: 'Why it does not get off a disk that it is leaving piece by piece; empty: nothing of the kind.'
           type: string
+        zones:
+          $ref: '#/components/schemas/VolumeZones'
+          description: 'Unset: the volume manager knows no zones.'
       type: object
     VolumeKeyInfo:
       properties:
@@ -12822,6 +12899,18 @@ components:
           type: boolean
         standby:
           description: It reads, and its writes wait until it takes over from the writer.
+          type: boolean
+      type: object
+    VolumeZones:
+      description: VolumeZones says how the complete copies of a volume lie in zones.
+      properties:
+        sole:
+          description: The zones without which it has no complete copy.
+          items:
+            type: string
+          type: array
+        unknown:
+          description: That also depends on disks whose zone is not known.
           type: boolean
       type: object
     Want:
@@ -13235,6 +13324,25 @@ components:
       type: object
     YieldGroupResponse:
       properties: {}
+      type: object
+    ZoneInfo:
+      description: ZoneInfo is a place whose machines may fail together.
+      properties:
+        name:
+          type: string
+        nodes:
+          items:
+            type: string
+          type: array
+        points:
+          items:
+            type: string
+          type: array
+        promises:
+          description: 'What survives its loss: the quorum first, and then each group that runs.'
+          items:
+            $ref: '#/components/schemas/Promise'
+          type: array
       type: object
   securitySchemes:
     certificate:
@@ -16858,6 +16966,27 @@ paths:
           $ref: '#/components/responses/Error'
       tags:
         - QuorumService
+  /holdfast.v1.QuorumService/ListZones:
+    post:
+      description: 'ListZones says what each zone holds, and what would survive its loss. Role: guest of any group.'
+      operationId: QuorumService_ListZones
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ListZonesRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ListZonesResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - QuorumService
   /holdfast.v1.QuorumService/SetPaths:
     post:
       description: 'SetPaths says where nodes find a lock disk that is in use. The disk stays the same, and so does what is on it. Role: administrator.'
@@ -16874,6 +17003,27 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/SetPointPathsResponse'
+          description: The answer.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - QuorumService
+  /holdfast.v1.QuorumService/SetZone:
+    post:
+      description: 'SetZone puts nodes and coordination points into a zone. It moves neither groups nor data. Role: administrator.'
+      operationId: QuorumService_SetZone
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/SetZoneRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/SetZoneResponse'
           description: The answer.
         default:
           $ref: '#/components/responses/Error'

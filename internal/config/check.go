@@ -165,6 +165,7 @@ func (c *checker) cluster() {
 	c.rules(p, cl.ProtoReflect())
 	c.path(p.Field("triggerPath"), cl.GetTriggerPath())
 	c.preferred(p, cl)
+	c.pointSites(p.Field("pointSites"), cl.GetPointSites())
 	c.fenceDevices(p, cl)
 	c.notifiers(p, cl)
 	c.console(p.Field("console"), cl.GetConsole())

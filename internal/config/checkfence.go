@@ -37,6 +37,14 @@ func (c *checker) preferred(p protoyaml.Path, cl *v1.Cluster) {
 	}
 }
 
+// pointSites checks only the names: a document may be applied before its coordination points are added.
+func (c *checker) pointSites(p protoyaml.Path, sites map[string]string) {
+	for _, point := range state.SortedKeys(sites) {
+		c.word(p.Field(point), point)
+		c.word(p.Field(point), sites[point])
+	}
+}
+
 var (
 	// fenceAgent is a program's name without a path.
 	fenceAgent = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]*$`)

@@ -40,6 +40,7 @@ var manual = []struct {
 	{"backup-data", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/backup-data"}},
 	{"undo", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/backup#undo"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
+	{"zones", Options{Nodes: 3, Sample: "volumes"}, []string{"reference/zones"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/replace-disk#size"}},
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-data#import"}},
 	{"relayout", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data"}},

@@ -785,6 +785,11 @@ type (
 	UserCertificateResponse       = messages.UserCertificateResponse
 	WhoamiRequest                 = messages.WhoamiRequest
 	WhoamiResponse                = messages.WhoamiResponse
+	ListZonesRequest              = messages.ListZonesRequest
+	ListZonesResponse             = messages.ListZonesResponse
+	ZoneInfo                      = messages.ZoneInfo
+	SetZoneRequest                = messages.SetZoneRequest
+	SetZoneResponse               = messages.SetZoneResponse
 	SiteDrill                     = messages.SiteDrill
 	DrilledReplica                = messages.DrilledReplica
 	DrillStep                     = messages.DrillStep
@@ -911,6 +916,7 @@ type (
 	DiskGroupHistoryResponse      = messages.DiskGroupHistoryResponse
 	DiskGroupChange               = messages.DiskGroupChange
 	VolumeInfo                    = messages.VolumeInfo
+	VolumeZones                   = messages.VolumeZones
 	ScrubInfo                     = messages.ScrubInfo
 	VolumeLimits                  = messages.VolumeLimits
 	PlexInfo                      = messages.PlexInfo

@@ -140,6 +140,10 @@ const (
 	QuorumServiceSetPathsProcedure = "/holdfast.v1.QuorumService/SetPaths"
 	// QuorumServiceTryPointProcedure is the fully-qualified name of the QuorumService's TryPoint RPC.
 	QuorumServiceTryPointProcedure = "/holdfast.v1.QuorumService/TryPoint"
+	// QuorumServiceListZonesProcedure is the fully-qualified name of the QuorumService's ListZones RPC.
+	QuorumServiceListZonesProcedure = "/holdfast.v1.QuorumService/ListZones"
+	// QuorumServiceSetZoneProcedure is the fully-qualified name of the QuorumService's SetZone RPC.
+	QuorumServiceSetZoneProcedure = "/holdfast.v1.QuorumService/SetZone"
 	// GroupServiceListProcedure is the fully-qualified name of the GroupService's List RPC.
 	GroupServiceListProcedure = "/holdfast.v1.GroupService/List"
 	// GroupServiceShowProcedure is the fully-qualified name of the GroupService's Show RPC.
@@ -1308,6 +1312,10 @@ type QuorumServiceClient interface {
 	SetPaths(context.Context, *connect.Request[SetPointPathsRequest]) (*connect.Response[SetPointPathsResponse], error)
 	// TryPoint has the asked node open a point and look at it. Nodes ask it of each other before a change.
 	TryPoint(context.Context, *connect.Request[TryPointRequest]) (*connect.Response[TryPointResponse], error)
+	// ListZones says what each zone holds, and what would survive its loss.
+	ListZones(context.Context, *connect.Request[ListZonesRequest]) (*connect.Response[ListZonesResponse], error)
+	// SetZone puts nodes and coordination points into a zone. It moves neither groups nor data.
+	SetZone(context.Context, *connect.Request[SetZoneRequest]) (*connect.Response[SetZoneResponse], error)
 }
 
 // NewQuorumServiceClient constructs a client for the holdfast.v1.QuorumService service. By default,
@@ -1353,16 +1361,31 @@ func NewQuorumServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(quorumServiceMethods.ByName("TryPoint")),
 			connect.WithClientOptions(opts...),
 		),
+		listZones: connect.NewClient[ListZonesRequest, ListZonesResponse](
+			httpClient,
+			baseURL+QuorumServiceListZonesProcedure,
+			connect.WithSchema(quorumServiceMethods.ByName("ListZones")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		setZone: connect.NewClient[SetZoneRequest, SetZoneResponse](
+			httpClient,
+			baseURL+QuorumServiceSetZoneProcedure,
+			connect.WithSchema(quorumServiceMethods.ByName("SetZone")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // quorumServiceClient implements QuorumServiceClient.
 type quorumServiceClient struct {
-	show     *connect.Client[ShowQuorumRequest, ShowQuorumResponse]
-	change   *connect.Client[ChangeQuorumRequest, ChangeQuorumResponse]
-	watch    *connect.Client[WatchQuorumRequest, WatchQuorumResponse]
-	setPaths *connect.Client[SetPointPathsRequest, SetPointPathsResponse]
-	tryPoint *connect.Client[TryPointRequest, TryPointResponse]
+	show      *connect.Client[ShowQuorumRequest, ShowQuorumResponse]
+	change    *connect.Client[ChangeQuorumRequest, ChangeQuorumResponse]
+	watch     *connect.Client[WatchQuorumRequest, WatchQuorumResponse]
+	setPaths  *connect.Client[SetPointPathsRequest, SetPointPathsResponse]
+	tryPoint  *connect.Client[TryPointRequest, TryPointResponse]
+	listZones *connect.Client[ListZonesRequest, ListZonesResponse]
+	setZone   *connect.Client[SetZoneRequest, SetZoneResponse]
 }
 
 // Show calls holdfast.v1.QuorumService.Show.
@@ -1390,6 +1413,16 @@ func (c *quorumServiceClient) TryPoint(ctx context.Context, req *connect.Request
 	return c.tryPoint.CallUnary(ctx, req)
 }
 
+// ListZones calls holdfast.v1.QuorumService.ListZones.
+func (c *quorumServiceClient) ListZones(ctx context.Context, req *connect.Request[ListZonesRequest]) (*connect.Response[ListZonesResponse], error) {
+	return c.listZones.CallUnary(ctx, req)
+}
+
+// SetZone calls holdfast.v1.QuorumService.SetZone.
+func (c *quorumServiceClient) SetZone(ctx context.Context, req *connect.Request[SetZoneRequest]) (*connect.Response[SetZoneResponse], error) {
+	return c.setZone.CallUnary(ctx, req)
+}
+
 // QuorumServiceHandler is an implementation of the holdfast.v1.QuorumService service.
 type QuorumServiceHandler interface {
 	// Show lists the points as the asked node sees them, and says in words which failures the cluster survives now.
@@ -1403,6 +1436,10 @@ type QuorumServiceHandler interface {
 	SetPaths(context.Context, *connect.Request[SetPointPathsRequest]) (*connect.Response[SetPointPathsResponse], error)
 	// TryPoint has the asked node open a point and look at it. Nodes ask it of each other before a change.
 	TryPoint(context.Context, *connect.Request[TryPointRequest]) (*connect.Response[TryPointResponse], error)
+	// ListZones says what each zone holds, and what would survive its loss.
+	ListZones(context.Context, *connect.Request[ListZonesRequest]) (*connect.Response[ListZonesResponse], error)
+	// SetZone puts nodes and coordination points into a zone. It moves neither groups nor data.
+	SetZone(context.Context, *connect.Request[SetZoneRequest]) (*connect.Response[SetZoneResponse], error)
 }
 
 // NewQuorumServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -1444,6 +1481,19 @@ func NewQuorumServiceHandler(svc QuorumServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(quorumServiceMethods.ByName("TryPoint")),
 		connect.WithHandlerOptions(opts...),
 	)
+	quorumServiceListZonesHandler := connect.NewUnaryHandler(
+		QuorumServiceListZonesProcedure,
+		svc.ListZones,
+		connect.WithSchema(quorumServiceMethods.ByName("ListZones")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	quorumServiceSetZoneHandler := connect.NewUnaryHandler(
+		QuorumServiceSetZoneProcedure,
+		svc.SetZone,
+		connect.WithSchema(quorumServiceMethods.ByName("SetZone")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.QuorumService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case QuorumServiceShowProcedure:
@@ -1456,6 +1506,10 @@ func NewQuorumServiceHandler(svc QuorumServiceHandler, opts ...connect.HandlerOp
 			quorumServiceSetPathsHandler.ServeHTTP(w, r)
 		case QuorumServiceTryPointProcedure:
 			quorumServiceTryPointHandler.ServeHTTP(w, r)
+		case QuorumServiceListZonesProcedure:
+			quorumServiceListZonesHandler.ServeHTTP(w, r)
+		case QuorumServiceSetZoneProcedure:
+			quorumServiceSetZoneHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -1483,6 +1537,14 @@ func (UnimplementedQuorumServiceHandler) SetPaths(context.Context, *connect.Requ
 
 func (UnimplementedQuorumServiceHandler) TryPoint(context.Context, *connect.Request[TryPointRequest]) (*connect.Response[TryPointResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.QuorumService.TryPoint is not implemented"))
+}
+
+func (UnimplementedQuorumServiceHandler) ListZones(context.Context, *connect.Request[ListZonesRequest]) (*connect.Response[ListZonesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.QuorumService.ListZones is not implemented"))
+}
+
+func (UnimplementedQuorumServiceHandler) SetZone(context.Context, *connect.Request[SetZoneRequest]) (*connect.Response[SetZoneResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.QuorumService.SetZone is not implemented"))
 }
 
 // GroupServiceClient is a client for the holdfast.v1.GroupService service.

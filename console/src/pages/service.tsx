@@ -150,7 +150,7 @@ function Protection({ info, doc, answer }: Shown) {
         </p>
       )}
       {answer.promises.map((p) => (
-        <Evidence key={p.code + p.node + p.site} of={p} />
+        <Evidence key={p.code + p.node + p.site + p.zone} of={p} />
       ))}
       {!info.node && <Quiet>{s.noPromises}</Quiet>}
       {site && <Quiet>{s.standby(site.name, !!site.automatic)}</Quiet>}

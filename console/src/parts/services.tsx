@@ -65,7 +65,7 @@ export function Fill({ of: info }: { of: ServiceInfo }) {
 }
 
 export function stateOfPromise(p: Promised): State {
-  const ofFailure = p.site ? s.takesOver(p.site) : s.survives(p.node);
+  const ofFailure = p.site ? s.takesOver(p.site) : s.survives(p.zone ? s.zone(p.zone) : p.node);
   const [holds, unproven, broken] = p.code === "restorable" ? s.restorable : ofFailure;
   if (p.state === Assurance.HOLDS) return known(["good", holds]);
   return p.state === Assurance.BROKEN ? ["warn", broken] : ["unknown", unproven];

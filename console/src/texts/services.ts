@@ -37,6 +37,7 @@ export const service = {
   copiesUnknown: "Copies unknown",
   /** Each has the words for a promise that holds, is unproven, and is broken. */
   survives: (node: string) => [`Survives loss of ${node}`, "Failover unproven", `Stops if ${node} fails`] as const,
+  zone: (name: string) => `zone ${name}`,
   takesOver: (site: string) =>
     [`${site} can take over`, `Takeover by ${site} unproven`, `${site} not ready to take over`] as const,
   restorable: ["Can be restored", "Restore unproven", "Restore at risk"] as const,

@@ -189,6 +189,9 @@ func (s *setupRun) steps() []setupStep {
 		}
 		all = append(all, setupStep{"coordination points", s.addPoints})
 	}
+	if len(s.Zones()) > 0 {
+		all = append(all, setupStep{"zones", s.setZones})
+	}
 	return all
 }
 

@@ -1233,6 +1233,8 @@ type QuorumService interface {
 	Watch(ctx context.Context, q *v1.WatchQuorumRequest) (*Stream[v1.WatchQuorumResponse], error)
 	SetPaths(ctx context.Context, q *v1.SetPointPathsRequest) (*v1.SetPointPathsResponse, error)
 	TryPoint(ctx context.Context, q *v1.TryPointRequest) (*v1.TryPointResponse, error)
+	ListZones(ctx context.Context, q *v1.ListZonesRequest) (*v1.ListZonesResponse, error)
+	SetZone(ctx context.Context, q *v1.SetZoneRequest) (*v1.SetZoneResponse, error)
 }
 
 // NewQuorumService takes the arguments of [NewConn].
@@ -1260,6 +1262,14 @@ func (s *quorumService) SetPaths(ctx context.Context, q *v1.SetPointPathsRequest
 
 func (s *quorumService) TryPoint(ctx context.Context, q *v1.TryPointRequest) (*v1.TryPointResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.QuorumService/TryPoint", q, new(v1.TryPointResponse))
+}
+
+func (s *quorumService) ListZones(ctx context.Context, q *v1.ListZonesRequest) (*v1.ListZonesResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.QuorumService/ListZones", q, new(v1.ListZonesResponse))
+}
+
+func (s *quorumService) SetZone(ctx context.Context, q *v1.SetZoneRequest) (*v1.SetZoneResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.QuorumService/SetZone", q, new(v1.SetZoneResponse))
 }
 
 // GroupService is a client of holdfast.v1.GroupService.

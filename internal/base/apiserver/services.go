@@ -1971,12 +1971,14 @@ func (UnimplementedLinkServiceHandler) List(context.Context, *connect.Request[v1
 
 // The names of holdfast.v1.QuorumService and its procedures.
 const (
-	QuorumServiceName              = "holdfast.v1.QuorumService"
-	QuorumServiceShowProcedure     = "/holdfast.v1.QuorumService/Show"
-	QuorumServiceChangeProcedure   = "/holdfast.v1.QuorumService/Change"
-	QuorumServiceWatchProcedure    = "/holdfast.v1.QuorumService/Watch"
-	QuorumServiceSetPathsProcedure = "/holdfast.v1.QuorumService/SetPaths"
-	QuorumServiceTryPointProcedure = "/holdfast.v1.QuorumService/TryPoint"
+	QuorumServiceName               = "holdfast.v1.QuorumService"
+	QuorumServiceShowProcedure      = "/holdfast.v1.QuorumService/Show"
+	QuorumServiceChangeProcedure    = "/holdfast.v1.QuorumService/Change"
+	QuorumServiceWatchProcedure     = "/holdfast.v1.QuorumService/Watch"
+	QuorumServiceSetPathsProcedure  = "/holdfast.v1.QuorumService/SetPaths"
+	QuorumServiceTryPointProcedure  = "/holdfast.v1.QuorumService/TryPoint"
+	QuorumServiceListZonesProcedure = "/holdfast.v1.QuorumService/ListZones"
+	QuorumServiceSetZoneProcedure   = "/holdfast.v1.QuorumService/SetZone"
 )
 
 // QuorumServiceHandler answers the calls of holdfast.v1.QuorumService.
@@ -1986,6 +1988,8 @@ type QuorumServiceHandler interface {
 	Watch(context.Context, *connect.Request[v1.WatchQuorumRequest], *connect.ServerStream[v1.WatchQuorumResponse]) error
 	SetPaths(context.Context, *connect.Request[v1.SetPointPathsRequest]) (*connect.Response[v1.SetPointPathsResponse], error)
 	TryPoint(context.Context, *connect.Request[v1.TryPointRequest]) (*connect.Response[v1.TryPointResponse], error)
+	ListZones(context.Context, *connect.Request[v1.ListZonesRequest]) (*connect.Response[v1.ListZonesResponse], error)
+	SetZone(context.Context, *connect.Request[v1.SetZoneRequest]) (*connect.Response[v1.SetZoneResponse], error)
 }
 
 // NewQuorumServiceHandler returns the path of the service, and what serves it.
@@ -2001,6 +2005,10 @@ func NewQuorumServiceHandler(h QuorumServiceHandler, options ...connect.HandlerO
 		QuorumServiceSetPathsProcedure, h.SetPaths, s.optionsOf("SetPaths", connect.IdempotencyUnknown))
 	s.handlers[QuorumServiceTryPointProcedure] = connect.NewUnaryHandler(
 		QuorumServiceTryPointProcedure, h.TryPoint, s.optionsOf("TryPoint", connect.IdempotencyUnknown))
+	s.handlers[QuorumServiceListZonesProcedure] = connect.NewUnaryHandler(
+		QuorumServiceListZonesProcedure, h.ListZones, s.optionsOf("ListZones", connect.IdempotencyNoSideEffects))
+	s.handlers[QuorumServiceSetZoneProcedure] = connect.NewUnaryHandler(
+		QuorumServiceSetZoneProcedure, h.SetZone, s.optionsOf("SetZone", connect.IdempotencyUnknown))
 	return "/" + QuorumServiceName + "/", s
 }
 
@@ -2025,6 +2033,14 @@ func (UnimplementedQuorumServiceHandler) SetPaths(context.Context, *connect.Requ
 
 func (UnimplementedQuorumServiceHandler) TryPoint(context.Context, *connect.Request[v1.TryPointRequest]) (*connect.Response[v1.TryPointResponse], error) {
 	return nil, unimplemented("holdfast.v1.QuorumService.TryPoint")
+}
+
+func (UnimplementedQuorumServiceHandler) ListZones(context.Context, *connect.Request[v1.ListZonesRequest]) (*connect.Response[v1.ListZonesResponse], error) {
+	return nil, unimplemented("holdfast.v1.QuorumService.ListZones")
+}
+
+func (UnimplementedQuorumServiceHandler) SetZone(context.Context, *connect.Request[v1.SetZoneRequest]) (*connect.Response[v1.SetZoneResponse], error) {
+	return nil, unimplemented("holdfast.v1.QuorumService.SetZone")
 }
 
 // The names of holdfast.v1.GroupService and its procedures.

@@ -207,11 +207,13 @@ var phrases = map[string]string{
 	"PathService/SetPath":   "change the <path {device}>",
 	"PathService/SetPolicy": "set the path policy of the <disk {disk}>",
 
-	"QuorumService/Show":     "read the state of the quorum",
-	"QuorumService/Change":   "~change the coordination points",
-	"QuorumService/Watch":    "watch the coordination points",
-	"QuorumService/SetPaths": "set the paths of the <lock disk {point}>",
-	"QuorumService/TryPoint": "test a coordination point",
+	"QuorumService/Show":      "read the state of the quorum",
+	"QuorumService/Change":    "~change the coordination points",
+	"QuorumService/Watch":     "watch the coordination points",
+	"QuorumService/SetPaths":  "set the paths of the <lock disk {point}>",
+	"QuorumService/TryPoint":  "test a coordination point",
+	"QuorumService/ListZones": "list the zones",
+	"QuorumService/SetZone":   "change the zones",
 
 	"RecipeService/List":         "list the recipes",
 	"RecipeService/ListServices": "list the services",

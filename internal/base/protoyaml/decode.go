@@ -259,6 +259,9 @@ func (d *Decoder) enter(n *yaml.Node, p Path) (*yaml.Node, bool) {
 
 func (d *Decoder) leave() { d.depth-- }
 
+// synonyms are the keys for words that commands use, and that no spelling would suggest.
+var synonyms = map[string]string{"zone": "site", "pointZones": "pointSites"}
+
 func (d *Decoder) message(n *yaml.Node, m protoreflect.Message, p Path, except []string) {
 	n, ok := d.enter(n, p)
 	defer d.leave()
@@ -292,7 +295,11 @@ func (d *Decoder) message(n *yaml.Node, m protoreflect.Message, p Path, except [
 		}
 		field := fields.ByJSONName(key.Value)
 		if field == nil || !IsKey(field) {
-			d.at(key, p.Field(clip(key.Value)), "there is no such key", DidYouMean(key.Value, slices.Concat(known, except), "keys"))
+			fix := DidYouMean(key.Value, slices.Concat(known, except), "keys")
+			if own := synonyms[key.Value]; slices.Contains(known, own) {
+				fix = "write " + own
+			}
+			d.at(key, p.Field(clip(key.Value)), "there is no such key", fix)
 			// Read it as what it was probably meant to be, so that nothing
 			// else is reported for want of it.
 			meant := Suggest(key.Value, known)

@@ -17,6 +17,7 @@ func Commands(a *kit.App) []*cobra.Command {
 		nodeCommand(a),
 		linkCommand(a),
 		quorumCommand(a),
+		zoneCommand(a),
 		fenceCommand(a),
 		eventsCommand(a),
 		notifierCommand(a),

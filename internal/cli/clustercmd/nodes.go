@@ -31,6 +31,10 @@ func nodeCommand(a *kit.App) *cobra.Command {
 				if loaded {
 					rows[0] = append(rows[0], "LEFT")
 				}
+				zoned := anyZone(m.GetNodes())
+				if zoned {
+					rows[0] = append(rows[0], "ZONE")
+				}
 				for _, n := range m.GetNodes() {
 					var addresses []string
 					for _, l := range n.GetLinks() {
@@ -40,6 +44,9 @@ func nodeCommand(a *kit.App) *cobra.Command {
 						kit.Few(n.GetGroups(), 5), strings.Join(addresses, " ")}
 					if loaded {
 						row = append(row, left(n))
+					}
+					if zoned {
+						row = append(row, n.GetSite())
 					}
 					rows = append(rows, row)
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -78,6 +79,9 @@ GROUP@NODE names a group on a node.`,
 			}
 			return a.Show("simulation/1", m, func(w io.Writer) {
 				writeSimulation(w, m)
+				if len(m.GetPromises()) > 0 {
+					kit.WritePromises(w, m.GetPromises(), false, a.Width)
+				}
 				live := s.snapshot == "" && len(s.files) == 0
 				sitecmd.WriteLosses(cmd.Context(), a, w, m.GetSiteLosses(), live)
 			})
@@ -110,10 +114,11 @@ func (s *simulation) stepFlags(a *kit.App, c *cobra.Command) {
 			return &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: &v1.NodeNames{Nodes: strings.Split(n,
 				",")}}}
 		})
-	step("fail-site", "SITE", "a cluster that is lost, or a building with all its nodes", siteNames,
-		func(site, _ string) *v1.SimulateStep {
-			return &v1.SimulateStep{Step: &v1.SimulateStep_FailSite{FailSite: site}}
-		})
+	failSite := func(site, _ string) *v1.SimulateStep {
+		return &v1.SimulateStep{Step: &v1.SimulateStep_FailSite{FailSite: site}}
+	}
+	step("fail-zone", "ZONE", "a zone that is lost, with its nodes and coordination points", zoneNames, failSite)
+	step("fail-site", "SITE", "a cluster that is lost, or a building with all its nodes", siteNames, failSite)
 	step("join", "NODE", "a node that comes back", kit.NodeNames, func(n, _ string) *v1.SimulateStep {
 		return &v1.SimulateStep{Step: &v1.SimulateStep_JoinNode{JoinNode: n}}
 	})
@@ -191,6 +196,11 @@ func siteNames(c *v1.Configuration) (names []string) {
 	for _, g := range c.GetGroups() {
 		names = append(names, g.GetClusterList()...)
 	}
+	return slices.Compact(slices.Sorted(slices.Values(append(names, zoneNames(c)...))))
+}
+
+func zoneNames(c *v1.Configuration) []string {
+	names := slices.Collect(maps.Values(c.GetCluster().GetPointSites()))
 	for _, n := range c.GetNodes() {
 		if n.GetSite() != "" {
 			names = append(names, n.GetSite())

@@ -213,7 +213,7 @@ func evacuate(
 		rounds = []bool{true, false}
 	}
 	for _, q.DryRun = range rounds {
-		all.Moves = nil
+		all.Moves, all.Notes = nil, nil
 		for _, group := range slices.Sorted(maps.Keys(from)) {
 			q.Group, q.From = group, from[group]
 			m, err := kit.Call(ctx, v.Client, v.Moves.Evacuate, q)
@@ -221,7 +221,11 @@ func evacuate(
 				return err
 			}
 			all.Moves = append(all.Moves, m.GetMoves()...)
+			all.Notes = append(all.Notes, m.GetNotes()...)
 		}
+	}
+	for _, warning := range all.Notes {
+		fmt.Fprintln(a.Err, warning)
 	}
 	note := "holdfast task watch shows the progress of the copies"
 	switch {

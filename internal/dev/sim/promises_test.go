@@ -63,12 +63,24 @@ func drillingCluster(t *testing.T, seed uint64, nodes, points int, spoil string)
 	return s
 }
 
-// promise asks the first node. What clusterd would add to the facts of its engine comes from the simulated machines.
+// promise asks the first node.
 func (c *cluster) promise(t *testing.T, group, lost string) *v1.Promise {
 	n := c.nodes[0]
 	if !n.guard.LeaseHeld(n.local()) {
 		return &v1.Promise{State: v1.Assurance_ASSURANCE_BROKEN} // the group has stopped already
 	}
+	for _, p := range health.Promises(c.facts(), planner.Env{Seeded: true, ClockMs: n.engine.ClockMs()}, lost) {
+		if p.GetGroup() == group {
+			return p
+		}
+	}
+	t.Fatalf("%s does not run on %s", group, lost)
+	return nil
+}
+
+// facts of the first node. What clusterd would add to those of its engine comes from the simulated machines.
+func (c *cluster) facts() *health.Facts {
+	n := c.nodes[0]
 	f := &health.Facts{State: proto.CloneOf(n.engine.State()), Now: time.UnixMilli(0),
 		Local: &health.Local{Node: n.name, Leader: n.engine.Leader(), Lease: health.Lease{Held: true}}}
 	for _, p := range n.engine.PointStatus() {
@@ -82,11 +94,5 @@ func (c *cluster) promise(t *testing.T, group, lost string) *v1.Promise {
 			f.Local.Conditions = append(f.Local.Conditions, trouble)
 		}
 	}
-	for _, p := range health.Promises(f, planner.Env{Seeded: true, ClockMs: n.engine.ClockMs()}, lost) {
-		if p.GetGroup() == group {
-			return p
-		}
-	}
-	t.Fatalf("%s does not run on %s", group, lost)
-	return nil
+	return f
 }

@@ -175,6 +175,8 @@ type simulation struct {
 	first map[string][]string
 	// Why nothing runs any more, empty: it does.
 	over string
+	// lostPoints are the coordination points that have failed.
+	lostPoints []string
 }
 
 func (m *simulation) step(st *v1.SimulateStep) *v1.SimulatedStep {
@@ -219,10 +221,11 @@ func title(st *v1.SimulateStep) (string, string) {
 	}
 	switch x := st.GetStep().(type) {
 	case *v1.SimulateStep_FailNodes:
-		if n := x.FailNodes.GetNodes(); len(n) > 1 {
+		n := slices.Concat(x.FailNodes.GetNodes(), x.FailNodes.GetPoints())
+		if len(n) > 1 {
 			return strings.Join(n[:len(n)-1], ", ") + " and " + n[len(n)-1] + " fail at once", ""
 		}
-		return strings.Join(x.FailNodes.GetNodes(), "") + " fails", ""
+		return strings.Join(n, "") + " fails", ""
 	case *v1.SimulateStep_FailSite:
 		return "site " + x.FailSite + " is lost", ""
 	case *v1.SimulateStep_Online:
@@ -263,6 +266,7 @@ func title(st *v1.SimulateStep) (string, string) {
 func (m *simulation) happen(st *v1.SimulateStep, node string) string {
 	switch x := st.GetStep().(type) {
 	case *v1.SimulateStep_FailNodes:
+		m.losePoints(x.FailNodes.GetPoints())
 		return m.fail(x.FailNodes.GetNodes())
 	case *v1.SimulateStep_FailSite:
 		return m.loseSite(x.FailSite)
@@ -324,12 +328,20 @@ func (m *simulation) fail(nodes []string) string {
 		}
 	}
 	left := members - len(lost)
-	if why := noMajority(m.s, left, members); why != "" {
+	if why := noMajority(m.s, left, members, m.lostPoints...); why != "" {
 		m.over = why
 		return m.over
 	}
 	m.remove(lost, statepb.NodePhase_NODE_PHASE_FAULTED)
 	return ""
+}
+
+func (m *simulation) losePoints(names []string) {
+	for _, p := range m.s.GetWitness().GetPoints() {
+		if name := p.GetName(); slices.Contains(names, name) && !slices.Contains(m.lostPoints, name) {
+			m.lostPoints = append(m.lostPoints, name)
+		}
+	}
 }
 
 // loseSite loses a whole cluster. The caller has steps of their own for the nodes of a site within this one.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
@@ -140,18 +141,23 @@ func (m *simulation) thawed(st *v1.SimulateStep) (made []*v1.Decision) {
 	return made
 }
 
-// noMajority says that the nodes that are left can't decide anything; empty:
-// they can. The coordination points are taken to be there.
-func noMajority(s *statepb.State, left, members int) string {
-	voters, alive := members, left
-	if s.GetWitness().GetVotes() {
-		voters, alive = members+1, left+1
+// noMajority says that the nodes that are left can't decide anything; empty: they can. All coordination points but the
+// lost ones are taken to be there.
+func noMajority(s *statepb.State, left, members int, lostPoints ...string) string {
+	t := state.Tally{Members: members, MembersLeft: left}
+	if w := s.GetWitness(); w.GetVotes() {
+		t.Points = max(len(w.GetPoints()), 1)
+		t.PointsLeft = t.Points - len(lostPoints)
 	}
-	if left > 0 && alive >= state.Majority(voters) {
+	if t.HasQuorum() {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d nodes would be left, which is no majority: what runs there stops within its lease, "+
-		"and nothing starts", left, members)
+	without := ""
+	if t.PointsLeft < t.Points {
+		without = " without " + human.List(lostPoints)
+	}
+	return fmt.Sprintf("%d of %d nodes would be left, which is no majority%s: what runs there stops within its lease, "+
+		"and nothing starts", left, members, without)
 }
 
 // leavesFaults says whether the agent leaves a failure of a resource to a person, and reports no fault.

@@ -201,11 +201,13 @@ var permissions = map[string]permission{
 
 	"FootprintService/Get": {guest, cluster},
 
-	"QuorumService/Show":     {guest, someone},
-	"QuorumService/Change":   {administrator, cluster},
-	"QuorumService/Watch":    {guest, someone},
-	"QuorumService/SetPaths": {administrator, cluster},
-	"QuorumService/TryPoint": {administrator, cluster},
+	"QuorumService/Show":      {guest, someone},
+	"QuorumService/Change":    {administrator, cluster},
+	"QuorumService/Watch":     {guest, someone},
+	"QuorumService/SetPaths":  {administrator, cluster},
+	"QuorumService/TryPoint":  {administrator, cluster},
+	"QuorumService/ListZones": {guest, someone},
+	"QuorumService/SetZone":   {administrator, cluster},
 
 	"FenceService/List":        {guest, cluster},
 	"FenceService/History":     {guest, cluster},

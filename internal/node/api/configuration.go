@@ -63,6 +63,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		faults = append(faults, l.unknownHints(cfg)...)
 		faults = append(faults, l.unknownGuestState(old, cfg)...)
 		faults = append(faults, l.unknownCFSShares(cfg)...)
+		faults = append(faults, l.unknownPointZones(cfg)...)
 		newClashes, oldClashes := l.clashes(cfg)
 		faults = append(faults, newClashes...)
 		faults = append(faults, l.unsafeLinkChanges(cfg)...)
@@ -76,7 +77,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		}
 		notes := append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())),
 			config.Lint(cfg, types, storage.Together)...)
-		notes = slices.Concat(notes, oldClashes, unsupportedAgents(cfg), l.absentFromLinkChange(cfg))
+		notes = slices.Concat(notes, oldClashes, unsupportedAgents(cfg), l.absentFromLinkChange(cfg), l.zoneNotes(cfg))
 		resp := &v1.ApplyResponse{
 			Changes: config.DiffHidden(old, cfg), Notes: wireFaults(notes), ConfigRevision: l.GetConfigRevision(),
 		}

@@ -77,6 +77,7 @@ func (s *monitorServer) hasAnswer(v *v1.ClusterView) bool {
 func (l *look) clusterView() *v1.ClusterView {
 	v := &v1.ClusterView{Epoch: l.GetView().GetEpoch(), Cluster: l.GetCluster().GetUuid(), Node: l.local.Node, Lease: l.local.Lease.Held, Stopping: l.local.Lease.Stopping}
 	v.Protocol = l.GetProtocol()
+	v.Zones = state.NodeZones(l.State).Known()
 	v.FileSystems = l.fileSystemVolumes()
 	for _, r := range l.GetDiskGroups() {
 		v.Records += r.GetVersion()

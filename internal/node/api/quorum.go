@@ -121,6 +121,9 @@ func (s *quorumServer) Change(ctx context.Context, req *connect.Request[v1.Chang
 			fmt.Sprintf("%s; the coordination points stay as they are",
 				human.Count(len(faults), "reason")+" against it"))
 	}
+	if err := s.forgetZones(ctx, l, req.Msg.GetRemove()); err != nil {
+		return nil, err
+	}
 	resp.Points = append(c.kept(), added...)
 	err = s.submit(ctx, &statepb.Command{Change: &statepb.Command_WantPoints{WantPoints: &statepb.WantPoints{BaseRaftId: w.GetRaftId(), Points: resp.Points}}})
 	if err != nil {

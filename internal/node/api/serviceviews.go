@@ -155,8 +155,8 @@ func (s *recipeServer) ShowService(ctx context.Context, req *connect.Request[v1.
 	return connect.NewResponse(shown), nil
 }
 
-// promisesOf services, by group: each survives the loss of its node, its other site can take it over, and it can be
-// restored.
+// promisesOf services, by group: each survives the loss of its node and of each zone, its other site can take it
+// over, and it can be restored.
 func (s *server) promisesOf(
 	l *look, status *v1.StatusResponse, shared *v1.ShowVolumeClusterResponse, services ...*v1.ServiceInfo,
 ) map[string][]*v1.Promise {
@@ -170,6 +170,7 @@ func (s *server) promisesOf(
 	for _, node := range state.SortedKeys(nodes) {
 		all = append(all, health.Promises(facts, s.env(l), node)...)
 	}
+	all = append(all, health.ZonePromises(facts, s.env(l))...)
 	byGroup := map[string][]*v1.Promise{}
 	for _, p := range slices.Concat(all, health.SitePromises(facts), health.BackupPromises(facts, shared)) {
 		byGroup[p.GetGroup()] = append(byGroup[p.GetGroup()], p)

@@ -40,7 +40,7 @@ func (s *simulateServer) Simulate(ctx context.Context, req *connect.Request[v1.S
 	if err != nil {
 		return nil, err
 	}
-	resp.Source = l.source()
+	resp.Source, resp.Promises = l.source(), s.zonePromises(l, req.Msg.GetSteps())
 	return connect.NewResponse(resp), nil
 }
 
@@ -71,7 +71,7 @@ func simulate(ctx context.Context, l *look, env planner.Env, storage StorageBack
 				return nil, err
 			}
 			names = &look{State: namesOf(cfg), local: l.local, now: l.now}
-			names.Sites = l.GetSites()
+			names.Sites, names.Witness = l.GetSites(), l.GetWitness()
 		}
 	}
 	merge := func(have, documents *v1.Configuration, prune bool) (*v1.Configuration, error) {

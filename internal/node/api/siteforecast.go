@@ -9,10 +9,11 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
-// This file predicts the loss of a site. That word names a cluster, or a building with some of this cluster's nodes.
+// This file predicts the loss of a site. That word names a cluster, or a zone with some of this cluster's nodes.
 
 func (l *look) isCluster(site string) bool {
 	return site == l.GetCluster().GetName() || l.GetSites().GetPeers()[site] != nil
@@ -21,11 +22,7 @@ func (l *look) isCluster(site string) bool {
 // siteNames are all that can fail.
 func (l *look) siteNames() []string {
 	names := append(state.SortedKeys(l.GetSites().GetPeers()), l.GetCluster().GetName())
-	for _, n := range l.GetNodes() {
-		if n.GetSite() != "" {
-			names = append(names, n.GetSite())
-		}
-	}
+	names = append(names, health.LayoutOf(l.State).Zones()...)
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -37,22 +34,23 @@ func (l *look) checkSite(site string) error {
 	return nil
 }
 
-// withNodesOfSites adds the failure of a site's members to each step in which that site fails.
+// withNodesOfSites adds the failure of a zone's members and points to each step in which that zone fails.
 func (l *look) withNodesOfSites(steps []*v1.SimulateStep) (all []*v1.SimulateStep) {
+	layout := health.LayoutOf(l.State)
 	for _, st := range steps {
-		site, nodes := st.GetFailSite(), &v1.NodeNames{}
-		gone := l.goneAfter(all)
-		for _, member := range l.GetView().GetMembers() {
-			node := member.GetNode()
-			if site != "" && l.GetNodes()[node].GetSite() == site && !slices.Contains(gone, node) {
-				nodes.Nodes = append(nodes.Nodes, node)
-			}
+		layout = rezoned(layout, st.GetApply().GetDocuments())
+		site, lost := st.GetFailSite(), &v1.NodeNames{}
+		if site != "" {
+			gone := l.goneAfter(all)
+			isAway := func(n string) bool { return state.MemberOf(l.State, n) == nil || slices.Contains(gone, n) }
+			lost.Nodes, lost.Points = slices.DeleteFunc(layout.Nodes.In(site), isAway), layout.Points.In(site)
 		}
-		if len(nodes.Nodes) == 0 || l.isCluster(site) {
+		isEmpty := len(lost.Nodes)+len(lost.Points) == 0
+		if isEmpty || l.isCluster(site) {
 			all = append(all, st)
 		}
-		if len(nodes.Nodes) > 0 {
-			all = append(all, &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: nodes}})
+		if !isEmpty {
+			all = append(all, &v1.SimulateStep{Step: &v1.SimulateStep_FailNodes{FailNodes: lost}})
 		}
 	}
 	return all

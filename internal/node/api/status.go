@@ -42,6 +42,7 @@ func (s *clusterServer) Status(
 		}
 		resp.Promises = append(resp.Promises, health.Promises(f, s.env(l), m.GetNode())...)
 	}
+	resp.Promises = append(resp.Promises, health.ZonePromises(f, s.env(l))...)
 	resp.Promises = append(resp.Promises, health.SitePromises(f)...)
 	resp.Promises = append(resp.Promises, health.BackupPromises(f, s.sharedGroups(ctx))...)
 	return connect.NewResponse(resp), nil

@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -150,6 +151,11 @@ func (n *node) watchStorage(ctx context.Context) {
 			known, answered = found, time.Now()
 		}
 		known.Silent = time.Since(answered) > proofLimit
+		hasZones := false
+		if (&backend{n}).ask(ctx, func() { hasZones = len(state.NodeZones(n.engine.State()).Names()) > 0 }) != nil {
+			return
+		}
+		known.HasZones = hasZones
 		conditions := known.Raw(time.Now())
 		n.post(func() { n.setStorage(conditions) })
 		pause = min(max(storageEvery, judgeRest*time.Since(began)), storageAtLeastEvery)

@@ -55,8 +55,9 @@ func TestReferencePage(t *testing.T) {
 			page += fmt.Sprintf("| `%s` | %s |\n", c.code, withNames(c.text))
 		}
 	}
-	table("Promises", quorumSurvives, groupSurvives, siteTakesOver, isRestorable)
+	table("Promises", quorumSurvives, groupSurvives, quorumSurvivesZone, groupSurvivesZone, siteTakesOver, isRestorable)
 	table("Evidence", enoughVotes, canVote, isPlaced, isDrilled, isSound, hasCopies, canBeProven, childSurvives)
+	table("Evidence for zones", zonesKnown, votesOutside, copiesOutside, hasNodeOutside)
 	table("Evidence for sites", getsTicket, canStart, isCurrent, hasAllData, canUseData, wasTried, needsNoOne)
 	table("Evidence for backups", hasBackup, wasRestored, turnWasGood)
 	page += "\n## Findings of sites\n\n| code | makes | says |\n|---|---|---|\n"

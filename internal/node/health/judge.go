@@ -33,6 +33,7 @@ func Judge(f *Facts) Report {
 	j.foldReplicas()
 	j.standbys()
 	j.stranded()
+	j.zones()
 	j.resources()
 	j.runs()
 	j.fencing()

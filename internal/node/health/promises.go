@@ -102,17 +102,32 @@ func (l *loss) survival(g *v1.Group) *v1.Promise {
 		evidence = append(evidence, canBeProven.evidence(group, l.node, l.proof(g)),
 			isPlaced.evidence(group, "", l.placement(group)))
 	}
+	evidence = append(evidence, l.ofArrivals(g)...)
+	for _, child := range l.required(g) {
+		evidence = append(evidence, childSurvives.evidence(child.GetName(), "", weakest(l.survival(child))))
+	}
+	l.judged[group] = groupSurvives.promise(group, l.node, evidence...)
+	return l.judged[group]
+}
+
+// ofArrivals is the evidence about the nodes to which a group would move.
+func (l *loss) ofArrivals(g *v1.Group) (evidence []*v1.Evidence) {
+	group := g.GetName()
 	for _, target := range arrivals(l.moves[group]) {
 		evidence = append(evidence, canVote.evidence(group, target, l.voter(target)),
 			isDrilled.evidence(group, target, l.drill(g, target)), isSound.evidence(group, target, l.sound(g, target)))
 	}
+	return evidence
+}
+
+// required are the groups that must run for one.
+func (f *Facts) required(g *v1.Group) (children []*v1.Group) {
 	for _, d := range g.GetDependsOn() {
-		if child := l.GetGroups()[d.GetGroup()]; child != nil && d.GetCategory() != v1.GroupDependency_OFFLINE {
-			evidence = append(evidence, childSurvives.evidence(child.GetName(), "", weakest(l.survival(child))))
+		if child := f.GetGroups()[d.GetGroup()]; child != nil && d.GetCategory() != v1.GroupDependency_OFFLINE {
+			children = append(children, child)
 		}
 	}
-	l.judged[group] = groupSurvives.promise(group, l.node, evidence...)
-	return l.judged[group]
+	return children
 }
 
 func weakest(p *v1.Promise) finding {

@@ -29,6 +29,8 @@ type Storage struct {
 	Absent []string
 	// Silent: the volume manager has not answered for long, so the other fields are old.
 	Silent bool
+	// HasZones: some node of the cluster has a zone, so the volumes should tell theirs.
+	HasZones bool
 }
 
 // Conditions of the storage, in words.
@@ -58,6 +60,9 @@ func (s Storage) judged(now time.Time) *judge {
 	}
 	for _, g := range s.DiskGroups {
 		j.diskGroup(g)
+		if s.HasZones {
+			j.zonesOfCopies(g, s.Volumes)
+		}
 	}
 	for _, v := range s.Volumes {
 		j.volume(byName[v.GetGroup()], v)

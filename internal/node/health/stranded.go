@@ -13,11 +13,13 @@ type Stranded struct {
 	PlanRevision uint64
 	// Why, by group.
 	Why map[string]string
+	// ByZones are those that no node of another zone would take.
+	ByZones []ZoneStranded
 }
 
 // FindStranded asks the promises. It leaves out the losses that the quorum does not survive, which the verdict tells.
 func FindStranded(f *Facts, env planner.Env) Stranded {
-	s := Stranded{f.GetPlanRevision(), map[string]string{}}
+	s := Stranded{f.GetPlanRevision(), map[string]string{}, findStrandedByZones(f, env)}
 	for _, m := range f.GetView().GetMembers() {
 		for _, p := range Promises(f, env, m.GetNode()) {
 			mayMove := len(f.GetGroups()[p.GetGroup()].GetSystemList()) > 1
@@ -38,9 +40,13 @@ func whyBroken(p *v1.Promise, c claim) string {
 	return ""
 }
 
+func (f *Facts) strandedIsCurrent() bool {
+	return f.Local.Stranded.PlanRevision == f.GetPlanRevision() && f.hasQuorum()
+}
+
 // strandedGroups are none while they were not sought in the present state.
 func (f *Facts) strandedGroups() []string {
-	if f.Local.Stranded.PlanRevision != f.GetPlanRevision() || !f.hasQuorum() {
+	if !f.strandedIsCurrent() {
 		return nil
 	}
 	return state.SortedKeys(f.Local.Stranded.Why)

@@ -70,6 +70,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	c.checkLabels()
 	c.checkDisks()
 	c.checkPool()
+	c.checkZones()
 	c.checkEncryption()
 	if c.existing == nil {
 		c.checkGuest()

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/named"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -23,6 +24,7 @@ const leastCopies = 2
 type placement struct {
 	pools    []*v1.NodePool
 	holdings map[string]recipe.Holding
+	zones    state.Zones
 	// holders get a copy. They are fewer than copies if too few nodes have a pool.
 	holders []string
 	copies  int
@@ -30,11 +32,12 @@ type placement struct {
 
 func lookAtPool(ctx context.Context, cluster Cluster, cfg *v1.Configuration, service string) *placement {
 	pools := ListPool(ctx, cluster, cfg.GetNodes(), &v1.ListPoolRequest{})
-	return &placement{pools: pools, holdings: recipe.Holdings(service, pools)}
+	return &placement{pools: pools, holdings: recipe.Holdings(service, pools), zones: state.ZonesOf(cfg.GetNodes())}
 }
 
-// choose prefers the nodes of an earlier run, and then those with most room. Without nodes, all may be chosen.
-func (p *placement) choose(nodes []string, copies uint32) {
+// choose prefers the nodes of an earlier run, then those that add a zone and have room for a total, and then those with
+// most room. Without nodes, all may be chosen.
+func (p *placement) choose(nodes []string, copies uint32, total int64) {
 	var earlier, others []string
 	for _, pool := range p.pools {
 		switch node := pool.GetNode(); {
@@ -48,7 +51,8 @@ func (p *placement) choose(nodes []string, copies uint32) {
 	slices.SortStableFunc(others, func(a, b string) int {
 		return cmp.Compare(p.holdings[b].Spare, p.holdings[a].Spare)
 	})
-	all, usual := slices.Concat(earlier, others), len(earlier)
+	roomy := slices.DeleteFunc(slices.Clone(others), func(node string) bool { return p.holdings[node].Spare < total })
+	all, usual := append(p.zones.Spread(earlier, roomy), others[len(roomy):]...), len(earlier)
 	if len(nodes) > 0 {
 		usual = len(all)
 	}
@@ -103,7 +107,8 @@ func withPool(ctx context.Context, cluster Cluster, cfg *v1.Configuration, r *v1
 	if len(q.Disks) > 0 || q.GetSize() == "" {
 		return q, nil
 	}
-	p.choose(q.Nodes, q.GetCopies())
+	size, _ := human.ParseSize(q.GetSize()) // the plan refuses a bad one
+	p.choose(q.Nodes, q.GetCopies(), recipe.RoomFor(min(size, recipe.LargestSize)))
 	if len(q.Nodes) == 0 {
 		q.Nodes = p.nodes(cfg, q.GetFrom())
 	}

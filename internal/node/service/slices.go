@@ -53,7 +53,7 @@ func TakeFromPool(ctx context.Context, cluster Cluster, q *v1.TakeFromPoolReques
 		return nil, err
 	}
 	p, total := lookAtPool(ctx, cluster, cfg, name), recipe.RoomFor(q.GetSize())+q.GetExtra()
-	p.choose(q.GetNodes(), q.GetCopies())
+	p.choose(q.GetNodes(), q.GetCopies(), total)
 	c := &creation{site: site{Plan: newPlan(cluster, "", name), name: name}, cfg: cfg, placement: p,
 		Order: &recipe.Order{Name: name, Nodes: p.holders, Storage: recipe.Volume}}
 	p.check(c.Plan, total)

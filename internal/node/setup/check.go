@@ -266,6 +266,9 @@ func (f *File) points(p *Plan, known Known) {
 			f.in(at.Field("name"), fmt.Sprintf("%q is not a valid name", point.GetName()),
 				"use letters, digits, '-', '_' and '.', beginning with a letter or digit, at most 63 of them")
 		}
+		if fault := zoneFault(point.GetSite(), r.GetCluster()); fault != "" {
+			f.in(at.Field("site"), fault, zoneFix)
+		}
 		spec := &v1.PointSpec{Name: point.GetName()}
 		switch {
 		case (point.GetArbiterTokenFile() == "") == (point.GetLockDisk() == ""):

@@ -8,10 +8,12 @@ cluster: shop
 node: n1
 
 # All nodes, each with its address on every link (one to eight links, the same
-# names in the same order on all nodes). weight, site and fenceLevels may be
-# given too, as in a configuration.
+# names in the same order on all nodes). weight and fenceLevels may be given
+# too, as in a configuration. site is the zone of a node or coordination point,
+# such as its availability zone (docs/reference/zones.md).
 nodes:
 - name: n1
+  # site: eu-west-1a
   links:
   - {name: net1, address: 10.0.1.1}
   - {name: net2, address: 10.0.2.1}
@@ -36,6 +38,7 @@ tokens-into: /root/holdfast-tokens
 points:
 - name: arb1
   arbiter-token-file: /root/arb1.token   # what holdfast arbiter token has printed
+  # site: eu-west-1c
 # - name: lock
 #   lock-disk: /dev/disk/by-id/wwn-0x5000c500a1b2c3d4   # prepared by holdfast lockdisk format
 #   paths: {n2: /dev/mapper/lock}                       # where it has another path on a node

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
+	"github.com/holdfast-ha/holdfast/internal/linux/firmware"
 	"github.com/holdfast-ha/holdfast/internal/node/setup/setuppb"
 )
 
@@ -74,6 +75,8 @@ type Interview struct {
 	out io.Writer
 	// echo: no terminal ends the line of an answer.
 	echo bool
+	// inCloud: the machines are likely to be in availability zones.
+	inCloud bool
 	// What the defaults come from.
 	host   string
 	own    []string
@@ -85,7 +88,7 @@ func NewInterview(in io.Reader, out io.Writer, terminal bool) *Interview {
 	host, _ := os.Hostname()
 	host, _, _ = strings.Cut(host, ".")
 	return &Interview{in: bufio.NewScanner(in), out: out, echo: !terminal, host: host, own: ownAddresses(),
-		lookup: net.DefaultResolver.LookupNetIP}
+		lookup: net.DefaultResolver.LookupNetIP, inCloud: firmware.Read().Cloud() != ""}
 }
 
 // ownAddresses has the first address of each network card that has a carrier.
@@ -188,7 +191,11 @@ func (v *Interview) NewCluster(ctx context.Context) (*Draft, error) {
 		proposal = ""
 		fmt.Fprintln(v.out, aboutPoints)
 	}
-	return d, v.Ask(ctx, "Coordination point: an arbiter's token, a lock disk's path, or none?", proposal, d.breakTies)
+	err = v.Ask(ctx, "Coordination point: an arbiter's token, a lock disk's path, or none?", proposal, d.breakTies)
+	if err != nil {
+		return nil, err
+	}
+	return d, v.askZones(ctx, d)
 }
 
 const aboutPoints = `When half of the nodes fail, a coordination point lets the others go on. It is a

@@ -64,6 +64,7 @@ func (p *Plan) Preflight(ctx context.Context, report func(Finding)) {
 			socket.Close()
 		}
 	}()
+	c.zones()
 	if p.Own == nil {
 		c.stateDisk()
 		c.leftovers()

@@ -136,6 +136,7 @@ func (s *space) near(g *recordpb.Group, whole, part *recordpb.Volume, p *recordp
 			}
 		}
 	}
+	s.byZone(other, part, p)
 	return append(own, other...), nil
 }
 

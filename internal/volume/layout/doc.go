@@ -19,6 +19,8 @@
 //	    plex has lost with a fast disk gets places by the same rules, and all of the plex is then copied anew
 //	Y8  the space of a deleted volume counts as free, and is taken only if nothing else will do. A tier policy never
 //	    takes it
+//	Y9  new plexes get zones of their own as far as the disks allow, if the caller lends zones. No wish is refused for
+//	    the sake of a zone
 //
 // [Check] holds Y1 and Y2 against any group. Layouts are those of Veritas
 // Volume Manager: concat, stripe, mirror, mirror-stripe, and

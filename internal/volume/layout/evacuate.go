@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -163,11 +162,7 @@ func (e Evacuation) move(s *space, g *recordpb.Group, m Move, here func(disk []b
 			unused = append(unused, d)
 		}
 	}
-	err := s.move(g, m.Volume, m.Part, m.From, unused, "")
-	if errors.Is(err, ErrNoSpace) {
-		err = s.move(g, m.Volume, m.Part, m.From, all, "")
-	}
-	return err
+	return s.moveToFirst(g, m.Volume, m.Part, m.From, "", unused, all)
 }
 
 // follow the data with rules that confine a volume, or it would grow back onto the disks that it has left.

@@ -271,10 +271,7 @@ func (s *space) place(disks []*disk, p plan, parts []*recordpb.Volume, count int
 				fresh = append(fresh, b)
 			}
 		}
-		plexes, ok := s.placePlexes(fresh, p.need(), count)
-		if !ok {
-			plexes, ok = s.placePlexes(all, p.need(), count)
-		}
+		plexes, ok := s.placeBeside(part.Plexes, p.need(), count, fresh, all)
 		if !ok {
 			return s.explain(refusal(all, p.need(), count, p.rules.Apart))
 		}
@@ -297,6 +294,18 @@ func (s *space) place(disks []*disk, p plan, parts []*recordpb.Volume, count int
 		}
 	}
 	return nil
+}
+
+// placeBeside other plexes, in the first choice of buckets that has room. Zones count for more than that order.
+func (s *space) placeBeside(others []*recordpb.Plex, n need, count int, choices ...[]*bucket) ([]placed, bool) {
+	for _, zones := range s.spreads(count, others) {
+		for _, choice := range choices {
+			if plexes, ok := s.placePlexes(choice, n, count, zones); ok {
+				return plexes, true
+			}
+		}
+	}
+	return nil, false
 }
 
 func (p placed) plex(number uint32, state recordpb.PlexState, unit uint32) *recordpb.Plex {

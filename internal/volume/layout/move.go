@@ -160,9 +160,29 @@ func (s *space) empty(g *recordpb.Group, old, first *recordpb.Disk, here func(di
 func (s *space) move(
 	g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, disks []*disk, home string,
 ) error {
+	return s.moveToFirst(g, whole, part, p, home, disks)
+}
+
+// moveToFirst takes the first choice of disks that has room. Zones count for more than that order.
+func (s *space) moveToFirst(
+	g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, home string, choices ...[]*disk,
+) (err error) {
+	for _, zones := range s.spreads(1, otherCopies(part, p)) {
+		for _, disks := range choices {
+			if err = s.moveWithin(g, whole, part, p, disks, home, zones); !errors.Is(err, ErrNoSpace) {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+func (s *space) moveWithin(
+	g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, disks []*disk, home string, zones spread,
+) error {
 	disks = fitting(slices.Clone(disks), blockSize(g, whole))
 	if alike := s.onMainTier(p, disks); len(Pools(g)) > 0 && len(alike) < len(disks) &&
-		s.move(g, whole, part, p, alike, home) == nil {
+		s.moveWithin(g, whole, part, p, alike, home, zones) == nil {
 		return nil
 	}
 	var free []*bucket
@@ -186,7 +206,7 @@ func (s *space) move(
 		want.sums = sumsLength(part.Length)
 	}
 	mark := len(s.taken)
-	found, ok := s.placePlexes(free, want, 1)
+	found, ok := s.placePlexes(free, want, 1, zones)
 	if !ok {
 		s.undo(mark)
 		return refusal(free, want, 1, rulesFor(whole, part).GetApart())

@@ -85,22 +85,22 @@ const tries = 20_000
 
 // placePlexes finds room for count plexes, each in buckets of its own. It tries the
 // sets that leave most room first and goes back where a choice leaves too little for the others.
-func (s *space) placePlexes(all []*bucket, n need, count int) ([]placed, bool) {
+func (s *space) placePlexes(all []*bucket, n need, count int, zones spread) ([]placed, bool) {
 	budget := tries
-	var step func(free []*bucket, count int) ([]placed, bool)
-	step = func(free []*bucket, count int) ([]placed, bool) {
+	var step func(free []*bucket, count int, zones spread) ([]placed, bool)
+	step = func(free []*bucket, count int, zones spread) ([]placed, bool) {
 		if count == 0 {
 			return nil, true
 		}
-		for _, set := range sets(free, n) {
+		for _, set := range sets(zones.admits(free), n) {
 			if budget--; budget < 0 {
 				return nil, false
 			}
 			mark := len(s.taken)
 			p, ok := s.placePlex(set, n)
 			if ok {
-				rest := slices.DeleteFunc(slices.Clone(free), func(b *bucket) bool { return slices.Contains(set, b) })
-				if more, ok := step(rest, count-1); ok {
+				rest := slices.DeleteFunc(slices.Clone(free), func(b *bucket) bool { return b.isAmong(set) })
+				if more, ok := step(rest, count-1, zones.after(s, p)); ok {
 					return append([]placed{p}, more...), true
 				}
 			}
@@ -108,7 +108,12 @@ func (s *space) placePlexes(all []*bucket, n need, count int) ([]placed, bool) {
 		}
 		return nil, false
 	}
-	return step(all, count)
+	return step(all, count, zones)
+}
+
+// isAmong says whether a set has the bucket, or a part of it.
+func (b *bucket) isAmong(set []*bucket) bool {
+	return slices.ContainsFunc(set, func(x *bucket) bool { return slices.Contains(b.disks, x.disks[0]) })
 }
 
 // sets of buckets that may be enough for one plex: each alone, then the largest ones together, then the smallest ones.

@@ -77,7 +77,7 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 		return g.staleTables
 	}
 	if rehearsal.Active(ctx) {
-		return rehearsal.Of(ctx).End(c)
+		return g.endRehearsal(rehearsal.Of(ctx), c)
 	}
 	if slices.ContainsFunc(c.Next.Disks, func(d *recordpb.Disk) bool { return layout.DiskByID(c.Old, d.Id) == nil }) {
 		g.applyScan(ctx, g.m.set.Scan(ctx), c.Next) // iod needs the new ones open for the tables
@@ -113,6 +113,14 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 		g.alignWakeups++
 	}
 	return nil
+}
+
+func (g *group) endRehearsal(r *rehearsal.Run, c *records.Draft) error {
+	ended := r.End(c)
+	for _, warning := range g.zoneWarnings(c.Old, c.Next) {
+		r.Say("%s", warning)
+	}
+	return ended
 }
 
 // changesHeaders reports whether a change raises the level, or gives a hole map to a disk that the group has.

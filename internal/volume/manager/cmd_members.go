@@ -210,7 +210,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 		}
 		if q.Evacuate && slices.ContainsFunc(next.Volumes,
 			func(v *recordpb.Volume) bool { return layout.UsesDisk(v, d.Id) }) {
-			return adoptLayout(next)(layout.Evacuate(next, d.Name, g.isOpen))
+			return adoptLayout(next)(layout.Evacuate(g.withZones(next), d.Name, g.isOpen))
 		}
 		var users []string
 		for _, v := range next.Volumes {
@@ -297,7 +297,7 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 			return err
 		}
 		if g.isPresent(old) {
-			err := adoptLayout(next)(layout.Exchange(next, old.Name, members[0], g.isOpen))
+			err := adoptLayout(next)(layout.Exchange(g.withZones(next), old.Name, members[0], g.isOpen))
 			if !errors.Is(err, layout.ErrNoSpace) {
 				return err
 			}
@@ -320,6 +320,7 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		return nil, err
 	}
 	notes = append(notes, rehearsal.CopiesBroughtTogether(before, g.Config(), "has")...)
+	notes = append(notes, g.zoneWarnings(before, g.Config())...)
 	m := &v1.ReplaceDiskResponse{Disk: s.diskInfo(ctx, g, q.Disk), Lost: lost, Notes: notes}
 	if d := layout.DiskByID(g.Config(), old.Id); d.GetLeaving() {
 		m.Former = d.Name

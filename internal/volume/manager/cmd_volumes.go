@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
@@ -49,9 +47,9 @@ func (s volumeService) Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.S
 }
 
 // Allocatable returns a copy of the records in which missing disks count as removed, so that nothing new is put there.
-// The disks of v stay, unless v is nil.
+// The disks of v stay, unless v is nil. The disks have their zones.
 func (g *group) Allocatable(c *recordpb.Group, v *recordpb.Volume) *recordpb.Group {
-	c = proto.CloneOf(c)
+	c = g.withZones(c)
 	for _, d := range c.Disks {
 		d.Removed = d.Removed || g.Missing(d.Id) && (v == nil || !layout.UsesDisk(v, d.Id))
 	}
@@ -103,9 +101,11 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 			return nil, err
 		}
 		info := describe(c, v, nil)
-		info.Conditions = []string{"nothing was made: --dry-run"}
+		planned := &recordpb.Group{Name: c.Name, Disks: c.Disks, Volumes: []*recordpb.Volume{v}}
+		info.Conditions = append(g.zoneWarnings(c, planned), "nothing was made: --dry-run")
 		return &v1.CreateVolumeResponse{Volume: info, Notes: encrypted.notes}, nil
 	}
+	before := g.Config()
 	err = g.Edit(ctx, records.ByCaller(ctx, "volume create "+spec.Name), false, func(next *recordpb.Group) error {
 		v, err := create(next)
 		if err != nil {
@@ -121,7 +121,8 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		return nil, err
 	}
 	return &v1.CreateVolumeResponse{
-		Volume: s.info(ctx, g, spec.Name), RecoveryKey: encrypted.recoveryKey, Notes: encrypted.notes,
+		Volume:      g.warned(s.info(ctx, g, spec.Name), before),
+		RecoveryKey: encrypted.recoveryKey, Notes: encrypted.notes,
 	}, nil
 }
 
@@ -163,7 +164,7 @@ func (s volumeService) change(
 	if err != nil {
 		return nil, err
 	}
-	now := v.Name
+	now, before := v.Name, g.Config()
 	err = g.Edit(ctx, records.ByCaller(ctx, "volume "+action+" "+v.Name), force, func(next *recordpb.Group) error {
 		changed, err := f.apply(next, v)
 		if changed != nil {
@@ -174,7 +175,7 @@ func (s volumeService) change(
 	if err != nil {
 		return nil, err
 	}
-	return s.info(ctx, g, now), nil
+	return g.warned(s.info(ctx, g, now), before), nil
 }
 
 func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*v1.DeleteVolumeResponse, error) {

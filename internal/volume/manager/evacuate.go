@@ -30,11 +30,15 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 		}
 		wish := layout.Evacuation{From: q.From, To: q.To, Remove: q.Remove}
 		wish.Volumes = layout.WithCompanions(next, q.Volumes, len(q.From) > 0)
-		changed, moves, err := wish.Plan(next, g.isOpen)
+		changed, moves, err := wish.Plan(g.withZones(next), g.isOpen)
 		for _, m := range moves {
 			answer.Moves = append(answer.Moves, plexMove(next, m))
 		}
-		return adoptLayout(next)(changed, err)
+		if err := adoptLayout(next)(changed, err); err != nil {
+			return err
+		}
+		answer.Notes = g.zoneWarnings(g.Config(), next)
+		return nil
 	}
 	action := "disk evacuate " + strings.Join(q.From, " ")
 	if len(q.Volumes) > 0 {
@@ -97,7 +101,7 @@ func (g *group) evacuateVolume(ctx context.Context, volume, disk string) error {
 	}
 	what := fmt.Sprintf("volume %s/%s leaves disk %s, which is failing", g.Config().Name, volume, disk)
 	err := g.Edit(ctx, records.ByVold(what), false, func(next *recordpb.Group) error {
-		changed, _, err := wish.Plan(next, g.isOpen)
+		changed, _, err := wish.Plan(g.withZones(next), g.isOpen)
 		return adoptLayout(next)(changed, err)
 	})
 	if err == nil {

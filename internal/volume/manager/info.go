@@ -110,6 +110,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 	info := describe(c, v, live)
 	info.DevicePending = g.devicePending(v, s.state)
 	info.SoleNodes = g.soleNodes(v, s.state)
+	info.Zones = g.zonesOfCopies(v)
 	var j core.Verdict
 	var damaged []string
 	g.judgeSpace(&j, v)

@@ -75,7 +75,7 @@ func (g *group) useSpares(ctx context.Context) error {
 	action := "spares take over " + strings.Join(moved, ", ")
 	err := g.Edit(ctx, records.ByVold(action), false, func(next *recordpb.Group) error {
 		var changed *recordpb.Group
-		changed, moved, _ = layout.Relieve(next, g.isOpen, due)
+		changed, moved, _ = layout.Relieve(g.withZones(next), g.isOpen, due)
 		return adoptLayout(next)(changed, nil)
 	})
 	if err == nil && len(moved) > 0 {
@@ -89,6 +89,7 @@ func (g *group) useSpares(ctx context.Context) error {
 func adoptLayout(next *recordpb.Group) func(changed *recordpb.Group, err error) error {
 	return func(changed *recordpb.Group, err error) error {
 		if err == nil {
+			layout.DropZones(changed)
 			next.Disks = changed.Disks
 			next.Volumes = changed.Volumes
 		}

@@ -18,8 +18,7 @@ func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes
 	}
 	for _, part := range layout.Parts(v) {
 		complete := slices.DeleteFunc(slices.Clone(part.Plexes), func(p *recordpb.Plex) bool {
-			return p.State != records.PlexActive || g.missingDiskOf(c, p) != "" ||
-				records.DiskOf(c, p, g.IsUnwritable) != nil
+			return !g.isCompleteCopy(c, p)
 		})
 		if len(complete) == 0 {
 			continue
@@ -32,6 +31,10 @@ func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes
 		}
 	}
 	return nodes
+}
+
+func (g *group) isCompleteCopy(c *recordpb.Group, p *recordpb.Plex) bool {
+	return p.State == records.PlexActive && g.missingDiskOf(c, p) == "" && records.DiskOf(c, p, g.IsUnwritable) == nil
 }
 
 // nodesOf returns the nodes that serve the disks of a plex to the others. A disk in a SAN has none.

@@ -330,7 +330,9 @@ type Promise struct {
 	Message  string      `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	Evidence []*Evidence `protobuf:"bytes,6,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	// The site that is to take the group over.
-	Site          string `protobuf:"bytes,160,opt,name=site,proto3" json:"site,omitempty"`
+	Site string `protobuf:"bytes,160,opt,name=site,proto3" json:"site,omitempty"`
+	// The zone whose loss it is about.
+	Zone          string `protobuf:"bytes,180,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,6 +412,13 @@ func (x *Promise) GetEvidence() []*Evidence {
 func (x *Promise) GetSite() string {
 	if x != nil {
 		return x.Site
+	}
+	return ""
+}
+
+func (x *Promise) GetZone() string {
+	if x != nil {
+		return x.Zone
 	}
 	return ""
 }
@@ -1039,7 +1048,7 @@ const file_api_holdfast_v1_health_proto_rawDesc = "" +
 	"\x0fAcknowledgement\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x19\n" +
-	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\"\xd7\x01\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\"\xec\x01\n" +
 	"\aPromise\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -1047,7 +1056,8 @@ const file_api_holdfast_v1_health_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\x0e2\x16.holdfast.v1.AssuranceR\x05state\x12\x18\n" +
 	"\amessage\x18\x05 \x01(\tR\amessage\x121\n" +
 	"\bevidence\x18\x06 \x03(\v2\x15.holdfast.v1.EvidenceR\bevidence\x12\x13\n" +
-	"\x04site\x18\xa0\x01 \x01(\tR\x04site\"\xc3\x01\n" +
+	"\x04site\x18\xa0\x01 \x01(\tR\x04site\x12\x13\n" +
+	"\x04zone\x18\xb4\x01 \x01(\tR\x04zone\"\xc3\x01\n" +
 	"\bEvidence\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12,\n" +

@@ -332,7 +332,9 @@ type ClusterView struct {
 	// Version of the protocol that all nodes speak.
 	Protocol uint32 `protobuf:"varint,8,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// GROUP/VOLUME of each cluster file system in the configuration, mounted or not; sorted.
-	FileSystems   []string `protobuf:"bytes,9,rep,name=file_systems,json=fileSystems,proto3" json:"file_systems,omitempty"`
+	FileSystems []string `protobuf:"bytes,9,rep,name=file_systems,json=fileSystems,proto3" json:"file_systems,omitempty"`
+	// The zone of each node that has one, member or not.
+	Zones         map[string]string `protobuf:"bytes,10,rep,name=zones,proto3" json:"zones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +428,13 @@ func (x *ClusterView) GetProtocol() uint32 {
 func (x *ClusterView) GetFileSystems() []string {
 	if x != nil {
 		return x.FileSystems
+	}
+	return nil
+}
+
+func (x *ClusterView) GetZones() map[string]string {
+	if x != nil {
+		return x.Zones
 	}
 	return nil
 }
@@ -754,7 +763,7 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\x0eanswers_within\x18\x01 \x01(\rR\ranswersWithin\")\n" +
 	"\x11AnswerViewRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\"\x14\n" +
-	"\x12AnswerViewResponse\"\x92\x02\n" +
+	"\x12AnswerViewResponse\"\x87\x03\n" +
 	"\vClusterView\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x12\n" +
@@ -764,7 +773,13 @@ const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\arecords\x18\x06 \x01(\x04R\arecords\x12\x1a\n" +
 	"\bstopping\x18\a \x01(\bR\bstopping\x12\x1a\n" +
 	"\bprotocol\x18\b \x01(\rR\bprotocol\x12!\n" +
-	"\ffile_systems\x18\t \x03(\tR\vfileSystems\"A\n" +
+	"\ffile_systems\x18\t \x03(\tR\vfileSystems\x129\n" +
+	"\x05zones\x18\n" +
+	" \x03(\v2#.holdfast.v1.ClusterView.ZonesEntryR\x05zones\x1a8\n" +
+	"\n" +
+	"ZonesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"A\n" +
 	"\rClusterMember\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x14\n" +
@@ -808,7 +823,7 @@ func file_api_holdfast_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_monitor_proto_rawDescData
 }
 
-var file_api_holdfast_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_api_holdfast_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_api_holdfast_v1_monitor_proto_goTypes = []any{
 	(*AuditRequest)(nil),        // 0: holdfast.v1.AuditRequest
 	(*AuditResponse)(nil),       // 1: holdfast.v1.AuditResponse
@@ -822,29 +837,31 @@ var file_api_holdfast_v1_monitor_proto_goTypes = []any{
 	(*DiskGroupRecord)(nil),     // 9: holdfast.v1.DiskGroupRecord
 	(*WriteRecordRequest)(nil),  // 10: holdfast.v1.WriteRecordRequest
 	(*WriteRecordResponse)(nil), // 11: holdfast.v1.WriteRecordResponse
-	nil,                         // 12: holdfast.v1.DiskGroupRecord.PagesEntry
-	nil,                         // 13: holdfast.v1.WriteRecordRequest.PagesEntry
+	nil,                         // 12: holdfast.v1.ClusterView.ZonesEntry
+	nil,                         // 13: holdfast.v1.DiskGroupRecord.PagesEntry
+	nil,                         // 14: holdfast.v1.WriteRecordRequest.PagesEntry
 }
 var file_api_holdfast_v1_monitor_proto_depIdxs = []int32{
 	6,  // 0: holdfast.v1.ClusterView.members:type_name -> holdfast.v1.ClusterMember
-	9,  // 1: holdfast.v1.ListRecordsResponse.records:type_name -> holdfast.v1.DiskGroupRecord
-	12, // 2: holdfast.v1.DiskGroupRecord.pages:type_name -> holdfast.v1.DiskGroupRecord.PagesEntry
-	13, // 3: holdfast.v1.WriteRecordRequest.pages:type_name -> holdfast.v1.WriteRecordRequest.PagesEntry
-	2,  // 4: holdfast.v1.MonitorService.Watch:input_type -> holdfast.v1.WatchViewsRequest
-	3,  // 5: holdfast.v1.MonitorService.Answer:input_type -> holdfast.v1.AnswerViewRequest
-	7,  // 6: holdfast.v1.MonitorService.Records:input_type -> holdfast.v1.ListRecordsRequest
-	10, // 7: holdfast.v1.MonitorService.WriteRecord:input_type -> holdfast.v1.WriteRecordRequest
-	0,  // 8: holdfast.v1.MonitorService.Audit:input_type -> holdfast.v1.AuditRequest
-	5,  // 9: holdfast.v1.MonitorService.Watch:output_type -> holdfast.v1.ClusterView
-	4,  // 10: holdfast.v1.MonitorService.Answer:output_type -> holdfast.v1.AnswerViewResponse
-	8,  // 11: holdfast.v1.MonitorService.Records:output_type -> holdfast.v1.ListRecordsResponse
-	11, // 12: holdfast.v1.MonitorService.WriteRecord:output_type -> holdfast.v1.WriteRecordResponse
-	1,  // 13: holdfast.v1.MonitorService.Audit:output_type -> holdfast.v1.AuditResponse
-	9,  // [9:14] is the sub-list for method output_type
-	4,  // [4:9] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	12, // 1: holdfast.v1.ClusterView.zones:type_name -> holdfast.v1.ClusterView.ZonesEntry
+	9,  // 2: holdfast.v1.ListRecordsResponse.records:type_name -> holdfast.v1.DiskGroupRecord
+	13, // 3: holdfast.v1.DiskGroupRecord.pages:type_name -> holdfast.v1.DiskGroupRecord.PagesEntry
+	14, // 4: holdfast.v1.WriteRecordRequest.pages:type_name -> holdfast.v1.WriteRecordRequest.PagesEntry
+	2,  // 5: holdfast.v1.MonitorService.Watch:input_type -> holdfast.v1.WatchViewsRequest
+	3,  // 6: holdfast.v1.MonitorService.Answer:input_type -> holdfast.v1.AnswerViewRequest
+	7,  // 7: holdfast.v1.MonitorService.Records:input_type -> holdfast.v1.ListRecordsRequest
+	10, // 8: holdfast.v1.MonitorService.WriteRecord:input_type -> holdfast.v1.WriteRecordRequest
+	0,  // 9: holdfast.v1.MonitorService.Audit:input_type -> holdfast.v1.AuditRequest
+	5,  // 10: holdfast.v1.MonitorService.Watch:output_type -> holdfast.v1.ClusterView
+	4,  // 11: holdfast.v1.MonitorService.Answer:output_type -> holdfast.v1.AnswerViewResponse
+	8,  // 12: holdfast.v1.MonitorService.Records:output_type -> holdfast.v1.ListRecordsResponse
+	11, // 13: holdfast.v1.MonitorService.WriteRecord:output_type -> holdfast.v1.WriteRecordResponse
+	1,  // 14: holdfast.v1.MonitorService.Audit:output_type -> holdfast.v1.AuditResponse
+	10, // [10:15] is the sub-list for method output_type
+	5,  // [5:10] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_monitor_proto_init() }
@@ -858,7 +875,7 @@ func file_api_holdfast_v1_monitor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_monitor_proto_rawDesc), len(file_api_holdfast_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

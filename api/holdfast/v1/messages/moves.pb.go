@@ -299,8 +299,10 @@ func (x *EvacuateRequest) GetDryRun() bool {
 }
 
 type EvacuateResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Moves         []*PlexMove            `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Moves []*PlexMove            `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	// Warnings of copies that end up in one zone.
+	Notes         []string `protobuf:"bytes,180,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -338,6 +340,13 @@ func (*EvacuateResponse) Descriptor() ([]byte, []int) {
 func (x *EvacuateResponse) GetMoves() []*PlexMove {
 	if x != nil {
 		return x.Moves
+	}
+	return nil
+}
+
+func (x *EvacuateResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -793,9 +802,10 @@ const file_api_holdfast_v1_moves_proto_rawDesc = "" +
 	"\x02to\x18\x03 \x03(\tR\x02to\x12\x18\n" +
 	"\avolumes\x18\x04 \x03(\tR\avolumes\x12\x16\n" +
 	"\x06remove\x18\x05 \x01(\bR\x06remove\x12\x17\n" +
-	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"?\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"V\n" +
 	"\x10EvacuateResponse\x12+\n" +
-	"\x05moves\x18\x01 \x03(\v2\x15.holdfast.v1.PlexMoveR\x05moves\"\x9c\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x15.holdfast.v1.PlexMoveR\x05moves\x12\x15\n" +
+	"\x05notes\x18\xb4\x01 \x03(\tR\x05notes\"\x9c\x01\n" +
 	"\bPlexMove\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04part\x18\x02 \x01(\tR\x04part\x12\x12\n" +

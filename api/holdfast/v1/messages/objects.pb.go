@@ -1160,7 +1160,9 @@ type Cluster struct {
 	// Live migrations that leave a node at once, and that arrive at one. Others wait for their turn.
 	MigrationsPerNode *uint32 `protobuf:"varint,80,opt,name=migrations_per_node,json=migrationsPerNode,proto3,oneof" json:"migrations_per_node,omitempty"`
 	// The web console, which each node serves on the port of its API.
-	Console       *Console `protobuf:"bytes,40,opt,name=console,proto3" json:"console,omitempty"`
+	Console *Console `protobuf:"bytes,40,opt,name=console,proto3" json:"console,omitempty"`
+	// The zone of each coordination point, by its name. From protocol 4 on.
+	PointSites    map[string]string `protobuf:"bytes,180,rep,name=point_sites,json=pointSites,proto3" json:"point_sites,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1345,6 +1347,13 @@ func (x *Cluster) GetMigrationsPerNode() uint32 {
 func (x *Cluster) GetConsole() *Console {
 	if x != nil {
 		return x.Console
+	}
+	return nil
+}
+
+func (x *Cluster) GetPointSites() map[string]string {
+	if x != nil {
+		return x.PointSites
 	}
 	return nil
 }
@@ -2505,7 +2514,7 @@ type Node struct {
 	Frozen bool `protobuf:"varint,3,opt,name=frozen,proto3" json:"frozen,omitempty"`
 	// For preferred fencing by node weight.
 	Weight *uint32 `protobuf:"varint,4,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
-	// For preferred fencing by site.
+	// Its zone: an availability zone, a fire compartment or a building.
 	Site string `protobuf:"bytes,5,opt,name=site,proto3" json:"site,omitempty"`
 	// Tried in order until one succeeds. Empty: this node can't be switched off.
 	FenceLevels []*FenceLevel `protobuf:"bytes,6,rep,name=fence_levels,json=fenceLevels,proto3" json:"fence_levels,omitempty"`
@@ -4107,7 +4116,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vpeertrouble\x12\x031.6(<J\x035msR\vpeertrouble\x12Z\n" +
 	"\tpeerinact\x18\x03 \x01(\v2\x19.google.protobuf.DurationB!\xa2\xbb\x18\x1d\n" +
 	"\tpeerinact\x12\x031.6\x1a\x021s(<J\x05200msR\tpeerinact\x12%\n" +
-	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xe8\r\n" +
+	"\x0epeerinact_auto\x18\x04 \x01(\bR\rpeerinactAuto\"\xf7\x0e\n" +
 	"\aCluster\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04uuid\x18\x02 \x01(\tR\x04uuid\x12+\n" +
@@ -4142,10 +4151,15 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x1drestrict_group_administrators\x18\x1e \x01(\bH\x02R\x1brestrictGroupAdministrators\x88\x01\x01\x12C\n" +
 	"\fgroup_grants\x18\x1f \x03(\v2\x17.holdfast.v1.GroupGrantB\a\xa2\xbb\x18\x03X\xe8\aR\vgroupGrants\x12@\n" +
 	"\x13migrations_per_node\x18P \x01(\rB\v\xa2\xbb\x18\a\x1a\x012 \x01( H\x03R\x11migrationsPerNode\x88\x01\x01\x12.\n" +
-	"\aconsole\x18( \x01(\v2\x14.holdfast.v1.ConsoleR\aconsole\x1a>\n" +
+	"\aconsole\x18( \x01(\v2\x14.holdfast.v1.ConsoleR\aconsole\x12N\n" +
+	"\vpoint_sites\x18\xb4\x01 \x03(\v2$.holdfast.v1.Cluster.PointSitesEntryB\x06\xa2\xbb\x18\x02X\x10R\n" +
+	"pointSites\x1a>\n" +
 	"\x10MeterWeightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a=\n" +
+	"\x0fPointSitesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x14\n" +
 	"\x12_trigger_argumentsB\x11\n" +
 	"\x0f_resource_limitB \n" +
 	"\x1e_restrict_group_administratorsB\x16\n" +
@@ -4581,7 +4595,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
 	(SnmpVersion)(0),            // 1: holdfast.v1.SnmpVersion
@@ -4629,99 +4643,101 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(*FenceOperation)(nil),      // 43: holdfast.v1.FenceOperation
 	(*MessageParts)(nil),        // 44: holdfast.v1.MessageParts
 	nil,                         // 45: holdfast.v1.Cluster.MeterWeightEntry
-	nil,                         // 46: holdfast.v1.OpenId.UsersEntry
-	nil,                         // 47: holdfast.v1.FenceDevice.ParametersEntry
-	nil,                         // 48: holdfast.v1.FenceDevice.PlugsEntry
-	nil,                         // 49: holdfast.v1.LockDiskPoint.PathsEntry
-	nil,                         // 50: holdfast.v1.Node.CapacityEntry
-	nil,                         // 51: holdfast.v1.Node.LimitsEntry
-	nil,                         // 52: holdfast.v1.Node.ReservedCapacityEntry
-	nil,                         // 53: holdfast.v1.User.GroupsEntry
-	nil,                         // 54: holdfast.v1.ResourceStatus.InfoEntry
-	nil,                         // 55: holdfast.v1.ResourceStatus.AttributesEntry
-	nil,                         // 56: holdfast.v1.ResourceStatus.DisksEntry
-	(*durationpb.Duration)(nil), // 57: google.protobuf.Duration
-	(*ResourceType)(nil),        // 58: holdfast.v1.ResourceType
-	(*Group)(nil),               // 59: holdfast.v1.Group
-	(*CopyFacts)(nil),           // 60: holdfast.v1.CopyFacts
-	(*FileSpace)(nil),           // 61: holdfast.v1.FileSpace
-	(*DataFormats)(nil),         // 62: holdfast.v1.DataFormats
-	(*MigrationObstacle)(nil),   // 63: holdfast.v1.MigrationObstacle
+	nil,                         // 46: holdfast.v1.Cluster.PointSitesEntry
+	nil,                         // 47: holdfast.v1.OpenId.UsersEntry
+	nil,                         // 48: holdfast.v1.FenceDevice.ParametersEntry
+	nil,                         // 49: holdfast.v1.FenceDevice.PlugsEntry
+	nil,                         // 50: holdfast.v1.LockDiskPoint.PathsEntry
+	nil,                         // 51: holdfast.v1.Node.CapacityEntry
+	nil,                         // 52: holdfast.v1.Node.LimitsEntry
+	nil,                         // 53: holdfast.v1.Node.ReservedCapacityEntry
+	nil,                         // 54: holdfast.v1.User.GroupsEntry
+	nil,                         // 55: holdfast.v1.ResourceStatus.InfoEntry
+	nil,                         // 56: holdfast.v1.ResourceStatus.AttributesEntry
+	nil,                         // 57: holdfast.v1.ResourceStatus.DisksEntry
+	(*durationpb.Duration)(nil), // 58: google.protobuf.Duration
+	(*ResourceType)(nil),        // 59: holdfast.v1.ResourceType
+	(*Group)(nil),               // 60: holdfast.v1.Group
+	(*CopyFacts)(nil),           // 61: holdfast.v1.CopyFacts
+	(*FileSpace)(nil),           // 62: holdfast.v1.FileSpace
+	(*DataFormats)(nil),         // 63: holdfast.v1.DataFormats
+	(*MigrationObstacle)(nil),   // 64: holdfast.v1.MigrationObstacle
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	57, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	57, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	57, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	58, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	58, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	58, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
 	17, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	57, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	58, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	57, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	58, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	27, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
 	22, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
 	45, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	57, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	58, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
 	21, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
 	19, // 13: holdfast.v1.Cluster.console:type_name -> holdfast.v1.Console
-	57, // 14: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
-	20, // 15: holdfast.v1.Console.openid:type_name -> holdfast.v1.OpenId
-	46, // 16: holdfast.v1.OpenId.users:type_name -> holdfast.v1.OpenId.UsersEntry
-	11, // 17: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	57, // 18: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
-	23, // 19: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
-	24, // 20: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
-	25, // 21: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
-	26, // 22: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	57, // 23: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
-	1,  // 24: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	57, // 25: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
-	47, // 26: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
-	48, // 27: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	57, // 28: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
-	30, // 29: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
-	31, // 30: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
-	49, // 31: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
-	32, // 32: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
-	28, // 33: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
-	50, // 34: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
-	51, // 35: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
-	52, // 36: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	57, // 37: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
-	18, // 38: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
-	33, // 39: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	58, // 40: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	59, // 41: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
-	3,  // 42: holdfast.v1.User.role:type_name -> holdfast.v1.Role
-	53, // 43: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
-	4,  // 44: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
-	5,  // 45: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
-	8,  // 46: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
-	9,  // 47: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
-	54, // 48: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
-	55, // 49: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
-	37, // 50: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
-	7,  // 51: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
-	56, // 52: holdfast.v1.ResourceStatus.disks:type_name -> holdfast.v1.ResourceStatus.DisksEntry
-	60, // 53: holdfast.v1.ResourceStatus.copies:type_name -> holdfast.v1.CopyFacts
-	61, // 54: holdfast.v1.ResourceStatus.space:type_name -> holdfast.v1.FileSpace
-	62, // 55: holdfast.v1.ResourceStatus.formats:type_name -> holdfast.v1.DataFormats
-	63, // 56: holdfast.v1.ResourceStatus.migration_obstacle:type_name -> holdfast.v1.MigrationObstacle
-	44, // 57: holdfast.v1.ResourceStatus.message_parts:type_name -> holdfast.v1.MessageParts
-	6,  // 58: holdfast.v1.Bid.replication:type_name -> holdfast.v1.Replication
-	38, // 59: holdfast.v1.Bid.followers:type_name -> holdfast.v1.Follower
-	16, // 60: holdfast.v1.Follower.state:type_name -> holdfast.v1.Follower.State
-	11, // 61: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	40, // 62: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	41, // 63: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	12, // 64: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	13, // 65: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	15, // 66: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 67: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	46, // 14: holdfast.v1.Cluster.point_sites:type_name -> holdfast.v1.Cluster.PointSitesEntry
+	58, // 15: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
+	20, // 16: holdfast.v1.Console.openid:type_name -> holdfast.v1.OpenId
+	47, // 17: holdfast.v1.OpenId.users:type_name -> holdfast.v1.OpenId.UsersEntry
+	11, // 18: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
+	58, // 19: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	23, // 20: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
+	24, // 21: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
+	25, // 22: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
+	26, // 23: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
+	58, // 24: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	1,  // 25: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
+	58, // 26: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	48, // 27: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
+	49, // 28: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
+	58, // 29: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	30, // 30: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
+	31, // 31: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
+	50, // 32: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
+	32, // 33: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
+	28, // 34: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
+	51, // 35: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
+	52, // 36: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
+	53, // 37: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
+	58, // 38: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	18, // 39: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
+	33, // 40: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
+	59, // 41: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	60, // 42: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	3,  // 43: holdfast.v1.User.role:type_name -> holdfast.v1.Role
+	54, // 44: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
+	4,  // 45: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
+	5,  // 46: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
+	8,  // 47: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
+	9,  // 48: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
+	55, // 49: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
+	56, // 50: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
+	37, // 51: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
+	7,  // 52: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
+	57, // 53: holdfast.v1.ResourceStatus.disks:type_name -> holdfast.v1.ResourceStatus.DisksEntry
+	61, // 54: holdfast.v1.ResourceStatus.copies:type_name -> holdfast.v1.CopyFacts
+	62, // 55: holdfast.v1.ResourceStatus.space:type_name -> holdfast.v1.FileSpace
+	63, // 56: holdfast.v1.ResourceStatus.formats:type_name -> holdfast.v1.DataFormats
+	64, // 57: holdfast.v1.ResourceStatus.migration_obstacle:type_name -> holdfast.v1.MigrationObstacle
+	44, // 58: holdfast.v1.ResourceStatus.message_parts:type_name -> holdfast.v1.MessageParts
+	6,  // 59: holdfast.v1.Bid.replication:type_name -> holdfast.v1.Replication
+	38, // 60: holdfast.v1.Bid.followers:type_name -> holdfast.v1.Follower
+	16, // 61: holdfast.v1.Follower.state:type_name -> holdfast.v1.Follower.State
+	11, // 62: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	40, // 63: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	41, // 64: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	12, // 65: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	13, // 66: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	15, // 67: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 68: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -4750,7 +4766,7 @@ func file_api_holdfast_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -11530,8 +11530,10 @@ func (x *FreezeName) GetFrozen() bool {
 }
 
 type NodeNames struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Nodes []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Coordination points that fail with them.
+	Points        []string `protobuf:"bytes,180,rep,name=points,proto3" json:"points,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11569,6 +11571,13 @@ func (*NodeNames) Descriptor() ([]byte, []int) {
 func (x *NodeNames) GetNodes() []string {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *NodeNames) GetPoints() []string {
+	if x != nil {
+		return x.Points
 	}
 	return nil
 }
@@ -11714,7 +11723,9 @@ type SimulateResponse struct {
 	// What the loss of each cluster in a step fail_site means for the global groups that list it.
 	SiteLosses []*SiteLoss `protobuf:"bytes,5,rep,name=site_losses,json=siteLosses,proto3" json:"site_losses,omitempty"`
 	// What the verdict says beyond the moves of groups.
-	Remarks       []string `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	Remarks []string `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	// If the only step is the loss of a zone of a live cluster: what survives it, as in the status.
+	Promises      []*Promise `protobuf:"bytes,180,rep,name=promises,proto3" json:"promises,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11787,6 +11798,13 @@ func (x *SimulateResponse) GetSiteLosses() []*SiteLoss {
 func (x *SimulateResponse) GetRemarks() []string {
 	if x != nil {
 		return x.Remarks
+	}
+	return nil
+}
+
+func (x *SimulateResponse) GetPromises() []*Promise {
+	if x != nil {
+		return x.Promises
 	}
 	return nil
 }
@@ -14474,6 +14492,295 @@ func (x *WhoamiResponse) GetUser() *User {
 	return nil
 }
 
+type ListZonesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListZonesRequest) Reset() {
+	*x = ListZonesRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[215]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListZonesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListZonesRequest) ProtoMessage() {}
+
+func (x *ListZonesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[215]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListZonesRequest.ProtoReflect.Descriptor instead.
+func (*ListZonesRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{215}
+}
+
+type ListZonesResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// By name. A last one without a name has the nodes and points whose zone is not known.
+	Zones []*ZoneInfo `protobuf:"bytes,2,rep,name=zones,proto3" json:"zones,omitempty"`
+	// Those of the status that are about zones.
+	Conditions    []*Condition `protobuf:"bytes,3,rep,name=conditions,proto3" json:"conditions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListZonesResponse) Reset() {
+	*x = ListZonesResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[216]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListZonesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListZonesResponse) ProtoMessage() {}
+
+func (x *ListZonesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[216]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListZonesResponse.ProtoReflect.Descriptor instead.
+func (*ListZonesResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{216}
+}
+
+func (x *ListZonesResponse) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *ListZonesResponse) GetZones() []*ZoneInfo {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+func (x *ListZonesResponse) GetConditions() []*Condition {
+	if x != nil {
+		return x.Conditions
+	}
+	return nil
+}
+
+// ZoneInfo is a place whose machines may fail together.
+type ZoneInfo struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Nodes  []string               `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Points []string               `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
+	// What survives its loss: the quorum first, and then each group that runs.
+	Promises      []*Promise `protobuf:"bytes,4,rep,name=promises,proto3" json:"promises,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ZoneInfo) Reset() {
+	*x = ZoneInfo{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[217]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ZoneInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ZoneInfo) ProtoMessage() {}
+
+func (x *ZoneInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[217]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ZoneInfo.ProtoReflect.Descriptor instead.
+func (*ZoneInfo) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{217}
+}
+
+func (x *ZoneInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ZoneInfo) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ZoneInfo) GetPoints() []string {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+func (x *ZoneInfo) GetPromises() []*Promise {
+	if x != nil {
+		return x.Promises
+	}
+	return nil
+}
+
+type SetZoneRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: their zone is not known any more.
+	Zone          string   `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`
+	Nodes         []string `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Points        []string `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetZoneRequest) Reset() {
+	*x = SetZoneRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[218]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetZoneRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetZoneRequest) ProtoMessage() {}
+
+func (x *SetZoneRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[218]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetZoneRequest.ProtoReflect.Descriptor instead.
+func (*SetZoneRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{218}
+}
+
+func (x *SetZoneRequest) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *SetZoneRequest) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *SetZoneRequest) GetPoints() []string {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+type SetZoneResponse struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ConfigRevision uint64                 `protobuf:"varint,1,opt,name=config_revision,json=configRevision,proto3" json:"config_revision,omitempty"`
+	Changes        []*Change              `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
+	Notes          []*Fault               `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *SetZoneResponse) Reset() {
+	*x = SetZoneResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[219]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetZoneResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetZoneResponse) ProtoMessage() {}
+
+func (x *SetZoneResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[219]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetZoneResponse.ProtoReflect.Descriptor instead.
+func (*SetZoneResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{219}
+}
+
+func (x *SetZoneResponse) GetConfigRevision() uint64 {
+	if x != nil {
+		return x.ConfigRevision
+	}
+	return 0
+}
+
+func (x *SetZoneResponse) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *SetZoneResponse) GetNotes() []*Fault {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 var File_api_holdfast_v1_services_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_services_proto_rawDesc = "" +
@@ -15287,9 +15594,10 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"FreezeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
-	"\x06frozen\x18\x03 \x01(\bR\x06frozen\"!\n" +
+	"\x06frozen\x18\x03 \x01(\bR\x06frozen\":\n" +
 	"\tNodeNames\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"w\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x17\n" +
+	"\x06points\x18\xb4\x01 \x03(\tR\x06points\"w\n" +
 	"\x0fGroupOnNodeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
@@ -15298,7 +15606,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x12ResourceOnNodeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"\x93\x02\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"\xc6\x02\n" +
 	"\x10SimulateResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x120\n" +
 	"\x05steps\x18\x02 \x03(\v2\x1a.holdfast.v1.SimulatedStepR\x05steps\x123\n" +
@@ -15306,7 +15614,8 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\averdict\x18\x04 \x01(\tR\averdict\x126\n" +
 	"\vsite_losses\x18\x05 \x03(\v2\x15.holdfast.v1.SiteLossR\n" +
 	"siteLosses\x12\x19\n" +
-	"\aremarks\x18\xaa\x01 \x03(\tR\aremarks\"\xc5\x01\n" +
+	"\aremarks\x18\xaa\x01 \x03(\tR\aremarks\x121\n" +
+	"\bpromises\x18\xb4\x01 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\"\xc5\x01\n" +
 	"\bSiteLoss\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x14\n" +
@@ -15476,7 +15785,27 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x0eWhoamiResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12%\n" +
-	"\x04user\x18\x03 \x01(\v2\x11.holdfast.v1.UserR\x04user*\\\n" +
+	"\x04user\x18\x03 \x01(\v2\x11.holdfast.v1.UserR\x04user\"\x12\n" +
+	"\x10ListZonesRequest\"\xa5\x01\n" +
+	"\x11ListZonesResponse\x12+\n" +
+	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12+\n" +
+	"\x05zones\x18\x02 \x03(\v2\x15.holdfast.v1.ZoneInfoR\x05zones\x126\n" +
+	"\n" +
+	"conditions\x18\x03 \x03(\v2\x16.holdfast.v1.ConditionR\n" +
+	"conditions\"~\n" +
+	"\bZoneInfo\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x16\n" +
+	"\x06points\x18\x03 \x03(\tR\x06points\x120\n" +
+	"\bpromises\x18\x04 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\"R\n" +
+	"\x0eSetZoneRequest\x12\x12\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x14\n" +
+	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x16\n" +
+	"\x06points\x18\x03 \x03(\tR\x06points\"\x93\x01\n" +
+	"\x0fSetZoneResponse\x12'\n" +
+	"\x0fconfig_revision\x18\x01 \x01(\x04R\x0econfigRevision\x12-\n" +
+	"\achanges\x18\x02 \x03(\v2\x13.holdfast.v1.ChangeR\achanges\x12(\n" +
+	"\x05notes\x18\x03 \x03(\v2\x12.holdfast.v1.FaultR\x05notes*\\\n" +
 	"\x06Health\x12\x16\n" +
 	"\x12HEALTH_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_HEALTHY\x10\x01\x12\x13\n" +
@@ -15602,13 +15931,15 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\bWithdraw\x12&.holdfast.v1.WithdrawInvitationRequest\x1a'.holdfast.v1.WithdrawInvitationResponse\x12I\n" +
 	"\x06Remove\x12\x1e.holdfast.v1.RemoveNodeRequest\x1a\x1f.holdfast.v1.RemoveNodeResponse2Y\n" +
 	"\vLinkService\x12J\n" +
-	"\x04List\x12\x1d.holdfast.v1.ListLinksRequest\x1a\x1e.holdfast.v1.ListLinksResponse\"\x03\x90\x02\x012\x9b\x03\n" +
+	"\x04List\x12\x1d.holdfast.v1.ListLinksRequest\x1a\x1e.holdfast.v1.ListLinksResponse\"\x03\x90\x02\x012\xb2\x04\n" +
 	"\rQuorumService\x12L\n" +
 	"\x04Show\x12\x1e.holdfast.v1.ShowQuorumRequest\x1a\x1f.holdfast.v1.ShowQuorumResponse\"\x03\x90\x02\x01\x12M\n" +
 	"\x06Change\x12 .holdfast.v1.ChangeQuorumRequest\x1a!.holdfast.v1.ChangeQuorumResponse\x12Q\n" +
 	"\x05Watch\x12\x1f.holdfast.v1.WatchQuorumRequest\x1a .holdfast.v1.WatchQuorumResponse\"\x03\x90\x02\x010\x01\x12Q\n" +
 	"\bSetPaths\x12!.holdfast.v1.SetPointPathsRequest\x1a\".holdfast.v1.SetPointPathsResponse\x12G\n" +
-	"\bTryPoint\x12\x1c.holdfast.v1.TryPointRequest\x1a\x1d.holdfast.v1.TryPointResponse2\xb4\f\n" +
+	"\bTryPoint\x12\x1c.holdfast.v1.TryPointRequest\x1a\x1d.holdfast.v1.TryPointResponse\x12O\n" +
+	"\tListZones\x12\x1d.holdfast.v1.ListZonesRequest\x1a\x1e.holdfast.v1.ListZonesResponse\"\x03\x90\x02\x01\x12D\n" +
+	"\aSetZone\x12\x1b.holdfast.v1.SetZoneRequest\x1a\x1c.holdfast.v1.SetZoneResponse2\xb4\f\n" +
 	"\fGroupService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListGroupsRequest\x1a\x1f.holdfast.v1.ListGroupsResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\x04Show\x12\x1d.holdfast.v1.ShowGroupRequest\x1a\x1e.holdfast.v1.ShowGroupResponse\"\x03\x90\x02\x01\x12K\n" +
@@ -15682,7 +16013,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 220)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 225)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -15909,68 +16240,73 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(*UserCertificateResponse)(nil),     // 222: holdfast.v1.UserCertificateResponse
 	(*WhoamiRequest)(nil),               // 223: holdfast.v1.WhoamiRequest
 	(*WhoamiResponse)(nil),              // 224: holdfast.v1.WhoamiResponse
-	nil,                                 // 225: holdfast.v1.Condition.ArgumentsEntry
-	nil,                                 // 226: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 227: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 228: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 229: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Operation)(nil),                   // 230: holdfast.v1.Operation
-	(*Link)(nil),                        // 231: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 232: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 233: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 234: holdfast.v1.Want
-	(*Resource)(nil),                    // 235: holdfast.v1.Resource
-	(Operations)(0),                     // 236: holdfast.v1.Operations
-	(Replication)(0),                    // 237: holdfast.v1.Replication
-	(*Follower)(nil),                    // 238: holdfast.v1.Follower
-	(Severity)(0),                       // 239: holdfast.v1.Severity
-	(*Acknowledgement)(nil),             // 240: holdfast.v1.Acknowledgement
-	(*GlobalSite)(nil),                  // 241: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 242: holdfast.v1.GlobalGroup
-	(*Promise)(nil),                     // 243: holdfast.v1.Promise
-	(*Cluster)(nil),                     // 244: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 245: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 246: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 247: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 248: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 249: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 250: holdfast.v1.Limits
-	(SignalState)(0),                    // 251: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 252: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 253: holdfast.v1.Configuration
-	(*Event)(nil),                       // 254: holdfast.v1.Event
-	(*Rejection)(nil),                   // 255: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 256: holdfast.v1.Decision
-	(*Run)(nil),                         // 257: holdfast.v1.Run
-	(*Node)(nil),                        // 258: holdfast.v1.Node
-	(*User)(nil),                        // 259: holdfast.v1.User
-	(*Argument)(nil),                    // 260: holdfast.v1.Argument
-	(*AcknowledgeRequest)(nil),          // 261: holdfast.v1.AcknowledgeRequest
-	(*AcknowledgeResponse)(nil),         // 262: holdfast.v1.AcknowledgeResponse
+	(*ListZonesRequest)(nil),            // 225: holdfast.v1.ListZonesRequest
+	(*ListZonesResponse)(nil),           // 226: holdfast.v1.ListZonesResponse
+	(*ZoneInfo)(nil),                    // 227: holdfast.v1.ZoneInfo
+	(*SetZoneRequest)(nil),              // 228: holdfast.v1.SetZoneRequest
+	(*SetZoneResponse)(nil),             // 229: holdfast.v1.SetZoneResponse
+	nil,                                 // 230: holdfast.v1.Condition.ArgumentsEntry
+	nil,                                 // 231: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 232: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 233: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 234: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 235: holdfast.v1.Operation
+	(*Link)(nil),                        // 236: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 237: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 238: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 239: holdfast.v1.Want
+	(*Resource)(nil),                    // 240: holdfast.v1.Resource
+	(Operations)(0),                     // 241: holdfast.v1.Operations
+	(Replication)(0),                    // 242: holdfast.v1.Replication
+	(*Follower)(nil),                    // 243: holdfast.v1.Follower
+	(Severity)(0),                       // 244: holdfast.v1.Severity
+	(*Acknowledgement)(nil),             // 245: holdfast.v1.Acknowledgement
+	(*GlobalSite)(nil),                  // 246: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 247: holdfast.v1.GlobalGroup
+	(*Promise)(nil),                     // 248: holdfast.v1.Promise
+	(*Cluster)(nil),                     // 249: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 250: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 251: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 252: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 253: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 254: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 255: holdfast.v1.Limits
+	(SignalState)(0),                    // 256: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 257: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 258: holdfast.v1.Configuration
+	(*Event)(nil),                       // 259: holdfast.v1.Event
+	(*Rejection)(nil),                   // 260: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 261: holdfast.v1.Decision
+	(*Run)(nil),                         // 262: holdfast.v1.Run
+	(*Node)(nil),                        // 263: holdfast.v1.Node
+	(*User)(nil),                        // 264: holdfast.v1.User
+	(*Argument)(nil),                    // 265: holdfast.v1.Argument
+	(*AcknowledgeRequest)(nil),          // 266: holdfast.v1.AcknowledgeRequest
+	(*AcknowledgeResponse)(nil),         // 267: holdfast.v1.AcknowledgeResponse
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	230, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	235, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
 	15,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	231, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	236, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
 	17,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
 	18,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	232, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	232, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	232, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	232, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	232, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	233, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	234, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	235, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	236, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	237, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	237, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	237, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	237, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	237, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	238, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	239, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	240, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	241, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
 	21,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	234, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	239, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
 	17,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
@@ -15982,38 +16318,38 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	17,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
 	26,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	237, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	238, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	233, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	239, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	242, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	243, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	238, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	244, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
 	0,   // 37: holdfast.v1.Condition.health:type_name -> holdfast.v1.Health
-	225, // 38: holdfast.v1.Condition.arguments:type_name -> holdfast.v1.Condition.ArgumentsEntry
-	240, // 39: holdfast.v1.Condition.acknowledged:type_name -> holdfast.v1.Acknowledgement
+	230, // 38: holdfast.v1.Condition.arguments:type_name -> holdfast.v1.Condition.ArgumentsEntry
+	245, // 39: holdfast.v1.Condition.acknowledged:type_name -> holdfast.v1.Acknowledgement
 	16,  // 40: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
 	0,   // 41: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
 	19,  // 42: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
 	25,  // 43: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
 	27,  // 44: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
 	28,  // 45: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	230, // 46: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	241, // 47: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
-	242, // 48: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
-	243, // 49: holdfast.v1.StatusResponse.promises:type_name -> holdfast.v1.Promise
+	235, // 46: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	246, // 47: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	247, // 48: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	248, // 49: holdfast.v1.StatusResponse.promises:type_name -> holdfast.v1.Promise
 	16,  // 50: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	244, // 51: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	245, // 52: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	232, // 53: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	232, // 54: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	232, // 55: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	232, // 56: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	249, // 51: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	250, // 52: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	237, // 53: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	237, // 54: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	237, // 55: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	237, // 56: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
 	33,  // 57: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	232, // 58: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	232, // 59: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	232, // 60: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	232, // 61: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	232, // 62: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	246, // 63: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	232, // 64: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	237, // 58: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	237, // 59: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	237, // 60: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	237, // 61: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	237, // 62: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	251, // 63: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	237, // 64: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	138, // 65: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 66: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
 	16,  // 67: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
@@ -16023,54 +16359,54 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	20,  // 71: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
 	40,  // 72: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
 	23,  // 73: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	232, // 74: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	230, // 75: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 76: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 77: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	226, // 78: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	232, // 79: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	232, // 80: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	237, // 74: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	235, // 75: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 76: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 77: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	231, // 78: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	237, // 79: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	237, // 80: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
 	16,  // 81: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
 	20,  // 82: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
 	55,  // 83: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
 	2,   // 84: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	247, // 85: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	232, // 86: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	232, // 87: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	227, // 88: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	252, // 85: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	237, // 86: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	237, // 87: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	232, // 88: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
 	16,  // 89: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
 	56,  // 90: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	247, // 91: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	246, // 92: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	252, // 91: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	251, // 92: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
 	28,  // 93: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
 	60,  // 94: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	228, // 95: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	233, // 95: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
 	59,  // 96: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	247, // 97: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	229, // 98: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	247, // 99: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	247, // 100: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	247, // 101: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	232, // 102: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	252, // 97: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	234, // 98: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	252, // 99: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	252, // 100: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	252, // 101: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	237, // 102: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
 	16,  // 103: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
 	25,  // 104: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
 	16,  // 105: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
 	25,  // 106: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	248, // 107: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	253, // 107: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
 	22,  // 108: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	230, // 109: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 110: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 111: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 112: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	232, // 113: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	235, // 109: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 110: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 111: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 112: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	237, // 113: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
 	16,  // 114: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
 	103, // 115: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
 	18,  // 116: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
 	16,  // 117: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
 	106, // 118: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
 	25,  // 119: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	249, // 120: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	232, // 121: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	254, // 120: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	237, // 121: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
 	16,  // 122: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
 	109, // 123: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
 	7,   // 124: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
@@ -16078,52 +16414,52 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	22,  // 126: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
 	16,  // 127: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
 	22,  // 128: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	250, // 129: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	230, // 130: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 131: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 132: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	255, // 129: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	235, // 130: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 131: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 132: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
 	16,  // 133: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
 	128, // 134: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
 	129, // 135: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	251, // 136: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	232, // 137: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	251, // 138: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	232, // 139: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	256, // 136: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	237, // 137: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	256, // 138: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	237, // 139: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
 	16,  // 140: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	252, // 141: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	257, // 141: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
 	16,  // 142: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	252, // 143: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	250, // 144: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	257, // 143: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	255, // 144: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
 	8,   // 145: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	253, // 146: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	258, // 146: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
 	138, // 147: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 148: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
 	16,  // 149: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	253, // 150: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	258, // 150: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
 	16,  // 151: holdfast.v1.ConfigHistoryResponse.source:type_name -> holdfast.v1.Source
 	145, // 152: holdfast.v1.ConfigHistoryResponse.versions:type_name -> holdfast.v1.ConfigVersion
 	138, // 153: holdfast.v1.ConfigVersion.changes:type_name -> holdfast.v1.Change
-	253, // 154: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	258, // 154: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
 	16,  // 155: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
 	138, // 156: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 157: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	239, // 158: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	244, // 158: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
 	16,  // 159: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	254, // 160: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	259, // 160: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
 	151, // 161: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	149, // 162: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	254, // 163: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	259, // 163: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
 	151, // 164: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	16,  // 165: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	255, // 166: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	256, // 167: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	260, // 166: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	261, // 167: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
 	17,  // 168: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
 	16,  // 169: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
 	158, // 170: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	254, // 171: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	256, // 172: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	233, // 173: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	234, // 174: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	259, // 171: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	261, // 172: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	238, // 173: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	239, // 174: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
 	17,  // 175: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
 	16,  // 176: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
 	161, // 177: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
@@ -16131,12 +16467,12 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	161, // 179: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
 	17,  // 180: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
 	18,  // 181: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	254, // 182: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	259, // 182: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
 	16,  // 183: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	254, // 184: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	256, // 185: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	254, // 186: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	254, // 187: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	259, // 184: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	261, // 185: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	259, // 186: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	259, // 187: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
 	165, // 188: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
 	171, // 189: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
 	172, // 190: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
@@ -16157,212 +16493,223 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	176, // 205: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
 	177, // 206: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
 	175, // 207: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
-	256, // 208: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	177, // 209: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	16,  // 210: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	230, // 211: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	257, // 212: holdfast.v1.ListOperationsResponse.runs:type_name -> holdfast.v1.Run
-	16,  // 213: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	230, // 214: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	230, // 215: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	258, // 216: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	258, // 217: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	232, // 218: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	16,  // 219: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	190, // 220: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	16,  // 221: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	197, // 222: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	197, // 223: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	198, // 224: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	201, // 225: holdfast.v1.SecurityResponse.credentials:type_name -> holdfast.v1.Credential
-	197, // 226: holdfast.v1.SecurityResponse.site_key:type_name -> holdfast.v1.RotationInfo
-	9,   // 227: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	258, // 228: holdfast.v1.ReaddressRequest.nodes:type_name -> holdfast.v1.Node
-	211, // 229: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	16,  // 230: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	16,  // 231: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	16,  // 232: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	259, // 233: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	259, // 234: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	259, // 235: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	16,  // 236: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	259, // 237: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	260, // 238: holdfast.v1.Condition.ArgumentsEntry.value:type_name -> holdfast.v1.Argument
-	29,  // 239: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	31,  // 240: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	34,  // 241: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	195, // 242: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	199, // 243: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	208, // 244: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	206, // 245: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	210, // 246: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	213, // 247: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	202, // 248: holdfast.v1.ClusterService.Certify:input_type -> holdfast.v1.CertifyRequest
-	204, // 249: holdfast.v1.ClusterService.Readdress:input_type -> holdfast.v1.ReaddressRequest
-	261, // 250: holdfast.v1.ClusterService.Acknowledge:input_type -> holdfast.v1.AcknowledgeRequest
-	215, // 251: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	217, // 252: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	219, // 253: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	221, // 254: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	223, // 255: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	36,  // 256: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	38,  // 257: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	41,  // 258: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	43,  // 259: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	45,  // 260: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	47,  // 261: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	49,  // 262: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	51,  // 263: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	184, // 264: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	186, // 265: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	188, // 266: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	191, // 267: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	193, // 268: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	53,  // 269: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	57,  // 270: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	61,  // 271: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	65,  // 272: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	63,  // 273: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	67,  // 274: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	69,  // 275: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	71,  // 276: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	73,  // 277: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	75,  // 278: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	77,  // 279: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	79,  // 280: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	81,  // 281: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	83,  // 282: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	85,  // 283: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	87,  // 284: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	89,  // 285: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	91,  // 286: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	93,  // 287: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	95,  // 288: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	97,  // 289: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	99,  // 290: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	101, // 291: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	104, // 292: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	107, // 293: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	110, // 294: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	112, // 295: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	114, // 296: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	116, // 297: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	118, // 298: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	120, // 299: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	122, // 300: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	124, // 301: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	126, // 302: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	130, // 303: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	132, // 304: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	134, // 305: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	136, // 306: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	139, // 307: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	141, // 308: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	147, // 309: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	143, // 310: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
-	146, // 311: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
-	149, // 312: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	152, // 313: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	154, // 314: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	156, // 315: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	159, // 316: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	162, // 317: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	164, // 318: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	178, // 319: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	180, // 320: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	182, // 321: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 322: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
-	12,  // 323: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	30,  // 324: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	32,  // 325: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	35,  // 326: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	196, // 327: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	200, // 328: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	209, // 329: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	207, // 330: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	212, // 331: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	214, // 332: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	203, // 333: holdfast.v1.ClusterService.Certify:output_type -> holdfast.v1.CertifyResponse
-	205, // 334: holdfast.v1.ClusterService.Readdress:output_type -> holdfast.v1.ReaddressResponse
-	262, // 335: holdfast.v1.ClusterService.Acknowledge:output_type -> holdfast.v1.AcknowledgeResponse
-	216, // 336: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	218, // 337: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	220, // 338: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	222, // 339: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	224, // 340: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	37,  // 341: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	39,  // 342: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	42,  // 343: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	44,  // 344: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	46,  // 345: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	48,  // 346: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	50,  // 347: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	52,  // 348: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	185, // 349: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	187, // 350: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	189, // 351: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	192, // 352: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	194, // 353: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	54,  // 354: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	58,  // 355: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	62,  // 356: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	66,  // 357: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	64,  // 358: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	68,  // 359: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	70,  // 360: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	72,  // 361: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	74,  // 362: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	76,  // 363: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	78,  // 364: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	80,  // 365: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	82,  // 366: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	84,  // 367: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	86,  // 368: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	88,  // 369: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	90,  // 370: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	92,  // 371: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	94,  // 372: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	96,  // 373: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	98,  // 374: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	100, // 375: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	102, // 376: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	105, // 377: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	108, // 378: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	111, // 379: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	113, // 380: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	115, // 381: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	117, // 382: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	119, // 383: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	121, // 384: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	123, // 385: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	125, // 386: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	127, // 387: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	131, // 388: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	133, // 389: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	135, // 390: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	137, // 391: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	140, // 392: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	142, // 393: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	148, // 394: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	144, // 395: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
-	140, // 396: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
-	150, // 397: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	153, // 398: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	155, // 399: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	157, // 400: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	160, // 401: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	163, // 402: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	174, // 403: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	179, // 404: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	181, // 405: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	183, // 406: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 407: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
-	13,  // 408: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	324, // [324:409] is the sub-list for method output_type
-	239, // [239:324] is the sub-list for method input_type
-	239, // [239:239] is the sub-list for extension type_name
-	239, // [239:239] is the sub-list for extension extendee
-	0,   // [0:239] is the sub-list for field type_name
+	248, // 208: holdfast.v1.SimulateResponse.promises:type_name -> holdfast.v1.Promise
+	261, // 209: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	177, // 210: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	16,  // 211: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	235, // 212: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	262, // 213: holdfast.v1.ListOperationsResponse.runs:type_name -> holdfast.v1.Run
+	16,  // 214: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	235, // 215: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	235, // 216: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	263, // 217: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	263, // 218: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	237, // 219: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	16,  // 220: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	190, // 221: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	16,  // 222: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	197, // 223: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	197, // 224: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	198, // 225: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	201, // 226: holdfast.v1.SecurityResponse.credentials:type_name -> holdfast.v1.Credential
+	197, // 227: holdfast.v1.SecurityResponse.site_key:type_name -> holdfast.v1.RotationInfo
+	9,   // 228: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	263, // 229: holdfast.v1.ReaddressRequest.nodes:type_name -> holdfast.v1.Node
+	211, // 230: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	16,  // 231: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	16,  // 232: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	16,  // 233: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	264, // 234: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	264, // 235: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	264, // 236: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	16,  // 237: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	264, // 238: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	16,  // 239: holdfast.v1.ListZonesResponse.source:type_name -> holdfast.v1.Source
+	227, // 240: holdfast.v1.ListZonesResponse.zones:type_name -> holdfast.v1.ZoneInfo
+	28,  // 241: holdfast.v1.ListZonesResponse.conditions:type_name -> holdfast.v1.Condition
+	248, // 242: holdfast.v1.ZoneInfo.promises:type_name -> holdfast.v1.Promise
+	138, // 243: holdfast.v1.SetZoneResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 244: holdfast.v1.SetZoneResponse.notes:type_name -> holdfast.v1.Fault
+	265, // 245: holdfast.v1.Condition.ArgumentsEntry.value:type_name -> holdfast.v1.Argument
+	29,  // 246: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	31,  // 247: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	34,  // 248: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	195, // 249: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	199, // 250: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	208, // 251: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	206, // 252: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	210, // 253: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	213, // 254: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	202, // 255: holdfast.v1.ClusterService.Certify:input_type -> holdfast.v1.CertifyRequest
+	204, // 256: holdfast.v1.ClusterService.Readdress:input_type -> holdfast.v1.ReaddressRequest
+	266, // 257: holdfast.v1.ClusterService.Acknowledge:input_type -> holdfast.v1.AcknowledgeRequest
+	215, // 258: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	217, // 259: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	219, // 260: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	221, // 261: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	223, // 262: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	36,  // 263: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	38,  // 264: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	41,  // 265: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	43,  // 266: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	45,  // 267: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	47,  // 268: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	49,  // 269: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	51,  // 270: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	184, // 271: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	186, // 272: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	188, // 273: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	191, // 274: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	193, // 275: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	53,  // 276: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	57,  // 277: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	61,  // 278: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	65,  // 279: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	63,  // 280: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	67,  // 281: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	225, // 282: holdfast.v1.QuorumService.ListZones:input_type -> holdfast.v1.ListZonesRequest
+	228, // 283: holdfast.v1.QuorumService.SetZone:input_type -> holdfast.v1.SetZoneRequest
+	69,  // 284: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	71,  // 285: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	73,  // 286: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	75,  // 287: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	77,  // 288: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	79,  // 289: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	81,  // 290: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	83,  // 291: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	85,  // 292: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	87,  // 293: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	89,  // 294: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	91,  // 295: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	93,  // 296: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	95,  // 297: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	97,  // 298: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	99,  // 299: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	101, // 300: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	104, // 301: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	107, // 302: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	110, // 303: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	112, // 304: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	114, // 305: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	116, // 306: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	118, // 307: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	120, // 308: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	122, // 309: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	124, // 310: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	126, // 311: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	130, // 312: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	132, // 313: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	134, // 314: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	136, // 315: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	139, // 316: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	141, // 317: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	147, // 318: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 319: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
+	146, // 320: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
+	149, // 321: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	152, // 322: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	154, // 323: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	156, // 324: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	159, // 325: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	162, // 326: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	164, // 327: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	178, // 328: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	180, // 329: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	182, // 330: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 331: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
+	12,  // 332: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	30,  // 333: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	32,  // 334: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	35,  // 335: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	196, // 336: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	200, // 337: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	209, // 338: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	207, // 339: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	212, // 340: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	214, // 341: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	203, // 342: holdfast.v1.ClusterService.Certify:output_type -> holdfast.v1.CertifyResponse
+	205, // 343: holdfast.v1.ClusterService.Readdress:output_type -> holdfast.v1.ReaddressResponse
+	267, // 344: holdfast.v1.ClusterService.Acknowledge:output_type -> holdfast.v1.AcknowledgeResponse
+	216, // 345: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	218, // 346: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	220, // 347: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	222, // 348: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	224, // 349: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	37,  // 350: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	39,  // 351: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	42,  // 352: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	44,  // 353: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	46,  // 354: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	48,  // 355: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	50,  // 356: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	52,  // 357: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	185, // 358: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	187, // 359: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	189, // 360: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	192, // 361: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	194, // 362: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	54,  // 363: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	58,  // 364: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	62,  // 365: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	66,  // 366: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	64,  // 367: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	68,  // 368: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	226, // 369: holdfast.v1.QuorumService.ListZones:output_type -> holdfast.v1.ListZonesResponse
+	229, // 370: holdfast.v1.QuorumService.SetZone:output_type -> holdfast.v1.SetZoneResponse
+	70,  // 371: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	72,  // 372: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	74,  // 373: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	76,  // 374: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	78,  // 375: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	80,  // 376: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	82,  // 377: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	84,  // 378: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	86,  // 379: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	88,  // 380: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	90,  // 381: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	92,  // 382: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	94,  // 383: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	96,  // 384: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	98,  // 385: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	100, // 386: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	102, // 387: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	105, // 388: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	108, // 389: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	111, // 390: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	113, // 391: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	115, // 392: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	117, // 393: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	119, // 394: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	121, // 395: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	123, // 396: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	125, // 397: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	127, // 398: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	131, // 399: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	133, // 400: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	135, // 401: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	137, // 402: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	140, // 403: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	142, // 404: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	148, // 405: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 406: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
+	140, // 407: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
+	150, // 408: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	153, // 409: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	155, // 410: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	157, // 411: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	160, // 412: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	163, // 413: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	174, // 414: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	179, // 415: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	181, // 416: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	183, // 417: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 418: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
+	13,  // 419: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	333, // [333:420] is the sub-list for method output_type
+	246, // [246:333] is the sub-list for method input_type
+	246, // [246:246] is the sub-list for extension type_name
+	246, // [246:246] is the sub-list for extension extendee
+	0,   // [0:246] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -16408,7 +16755,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   220,
+			NumMessages:   225,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

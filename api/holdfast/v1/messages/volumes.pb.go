@@ -3817,7 +3817,9 @@ type VolumeInfo struct {
 	// Unset: it has nothing to compare, or only serves another volume.
 	Scrub *ScrubInfo `protobuf:"bytes,120,opt,name=scrub,proto3" json:"scrub,omitempty"`
 	// Unset: it is not encrypted.
-	Encryption    *VolumeEncryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Encryption *VolumeEncryption `protobuf:"bytes,140,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// Unset: the volume manager knows no zones.
+	Zones         *VolumeZones `protobuf:"bytes,180,opt,name=zones,proto3" json:"zones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4048,6 +4050,68 @@ func (x *VolumeInfo) GetEncryption() *VolumeEncryption {
 	return nil
 }
 
+func (x *VolumeInfo) GetZones() *VolumeZones {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+// VolumeZones says how the complete copies of a volume lie in zones.
+type VolumeZones struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The zones without which it has no complete copy.
+	Sole []string `protobuf:"bytes,1,rep,name=sole,proto3" json:"sole,omitempty"`
+	// That also depends on disks whose zone is not known.
+	Unknown       bool `protobuf:"varint,2,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeZones) Reset() {
+	*x = VolumeZones{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeZones) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeZones) ProtoMessage() {}
+
+func (x *VolumeZones) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeZones.ProtoReflect.Descriptor instead.
+func (*VolumeZones) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *VolumeZones) GetSole() []string {
+	if x != nil {
+		return x.Sole
+	}
+	return nil
+}
+
+func (x *VolumeZones) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
+	}
+	return false
+}
+
 type ScrubInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// When a scrub has last reached its end. Unset: never.
@@ -4061,7 +4125,7 @@ type ScrubInfo struct {
 
 func (x *ScrubInfo) Reset() {
 	*x = ScrubInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4137,7 @@ func (x *ScrubInfo) String() string {
 func (*ScrubInfo) ProtoMessage() {}
 
 func (x *ScrubInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4150,7 @@ func (x *ScrubInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubInfo.ProtoReflect.Descriptor instead.
 func (*ScrubInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ScrubInfo) GetLast() *timestamppb.Timestamp {
@@ -4125,7 +4189,7 @@ type VolumeLimits struct {
 
 func (x *VolumeLimits) Reset() {
 	*x = VolumeLimits{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4137,7 +4201,7 @@ func (x *VolumeLimits) String() string {
 func (*VolumeLimits) ProtoMessage() {}
 
 func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4150,7 +4214,7 @@ func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLimits.ProtoReflect.Descriptor instead.
 func (*VolumeLimits) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *VolumeLimits) GetIops() int64 {
@@ -4191,7 +4255,7 @@ type PlexInfo struct {
 
 func (x *PlexInfo) Reset() {
 	*x = PlexInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4203,7 +4267,7 @@ func (x *PlexInfo) String() string {
 func (*PlexInfo) ProtoMessage() {}
 
 func (x *PlexInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4216,7 +4280,7 @@ func (x *PlexInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexInfo.ProtoReflect.Descriptor instead.
 func (*PlexInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PlexInfo) GetVolume() string {
@@ -4274,7 +4338,7 @@ type ExportInfo struct {
 
 func (x *ExportInfo) Reset() {
 	*x = ExportInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4286,7 +4350,7 @@ func (x *ExportInfo) String() string {
 func (*ExportInfo) ProtoMessage() {}
 
 func (x *ExportInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4299,7 +4363,7 @@ func (x *ExportInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportInfo.ProtoReflect.Descriptor instead.
 func (*ExportInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExportInfo) GetKind() string {
@@ -4341,7 +4405,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4353,7 +4417,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4366,7 +4430,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListVolumesRequest) GetGroup() string {
@@ -4392,7 +4456,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4468,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4481,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeInfo {
@@ -4438,7 +4502,7 @@ type ShowVolumeRequest struct {
 
 func (x *ShowVolumeRequest) Reset() {
 	*x = ShowVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4514,7 @@ func (x *ShowVolumeRequest) String() string {
 func (*ShowVolumeRequest) ProtoMessage() {}
 
 func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4527,7 @@ func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ShowVolumeRequest) GetVolume() string {
@@ -4489,7 +4553,7 @@ type ShowVolumeResponse struct {
 
 func (x *ShowVolumeResponse) Reset() {
 	*x = ShowVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4501,7 +4565,7 @@ func (x *ShowVolumeResponse) String() string {
 func (*ShowVolumeResponse) ProtoMessage() {}
 
 func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4514,7 +4578,7 @@ func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ShowVolumeResponse) GetVolume() *VolumeInfo {
@@ -4549,7 +4613,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4625,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4638,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CreateVolumeRequest) GetGroup() string {
@@ -4679,7 +4743,7 @@ type VolumeRules struct {
 
 func (x *VolumeRules) Reset() {
 	*x = VolumeRules{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4691,7 +4755,7 @@ func (x *VolumeRules) String() string {
 func (*VolumeRules) ProtoMessage() {}
 
 func (x *VolumeRules) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4704,7 +4768,7 @@ func (x *VolumeRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRules.ProtoReflect.Descriptor instead.
 func (*VolumeRules) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *VolumeRules) GetLayout() string {
@@ -4763,7 +4827,7 @@ type RelayoutInfo struct {
 
 func (x *RelayoutInfo) Reset() {
 	*x = RelayoutInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4839,7 @@ func (x *RelayoutInfo) String() string {
 func (*RelayoutInfo) ProtoMessage() {}
 
 func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4852,7 @@ func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutInfo.ProtoReflect.Descriptor instead.
 func (*RelayoutInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RelayoutInfo) GetFrom() *VolumeRules {
@@ -4832,7 +4896,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4908,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4921,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
@@ -4894,7 +4958,7 @@ type DeleteVolumeRequest struct {
 
 func (x *DeleteVolumeRequest) Reset() {
 	*x = DeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4906,7 +4970,7 @@ func (x *DeleteVolumeRequest) String() string {
 func (*DeleteVolumeRequest) ProtoMessage() {}
 
 func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4919,7 +4983,7 @@ func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DeleteVolumeRequest) GetVolume() string {
@@ -4953,7 +5017,7 @@ type DeleteVolumeResponse struct {
 
 func (x *DeleteVolumeResponse) Reset() {
 	*x = DeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5029,7 @@ func (x *DeleteVolumeResponse) String() string {
 func (*DeleteVolumeResponse) ProtoMessage() {}
 
 func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5042,7 @@ func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeleteVolumeResponse) GetKept() *DeletedVolumeInfo {
@@ -5005,7 +5069,7 @@ type DeletedVolumeInfo struct {
 
 func (x *DeletedVolumeInfo) Reset() {
 	*x = DeletedVolumeInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5081,7 @@ func (x *DeletedVolumeInfo) String() string {
 func (*DeletedVolumeInfo) ProtoMessage() {}
 
 func (x *DeletedVolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5094,7 @@ func (x *DeletedVolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedVolumeInfo.ProtoReflect.Descriptor instead.
 func (*DeletedVolumeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DeletedVolumeInfo) GetGroup() string {
@@ -5092,7 +5156,7 @@ type ListDeletedVolumesRequest struct {
 
 func (x *ListDeletedVolumesRequest) Reset() {
 	*x = ListDeletedVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5168,7 @@ func (x *ListDeletedVolumesRequest) String() string {
 func (*ListDeletedVolumesRequest) ProtoMessage() {}
 
 func (x *ListDeletedVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5181,7 @@ func (x *ListDeletedVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListDeletedVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListDeletedVolumesRequest) GetGroup() string {
@@ -5137,7 +5201,7 @@ type ListDeletedVolumesResponse struct {
 
 func (x *ListDeletedVolumesResponse) Reset() {
 	*x = ListDeletedVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5149,7 +5213,7 @@ func (x *ListDeletedVolumesResponse) String() string {
 func (*ListDeletedVolumesResponse) ProtoMessage() {}
 
 func (x *ListDeletedVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5162,7 +5226,7 @@ func (x *ListDeletedVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListDeletedVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListDeletedVolumesResponse) GetVolumes() []*DeletedVolumeInfo {
@@ -5184,7 +5248,7 @@ type UndeleteVolumeRequest struct {
 
 func (x *UndeleteVolumeRequest) Reset() {
 	*x = UndeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5260,7 @@ func (x *UndeleteVolumeRequest) String() string {
 func (*UndeleteVolumeRequest) ProtoMessage() {}
 
 func (x *UndeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5273,7 @@ func (x *UndeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UndeleteVolumeRequest) GetVolume() string {
@@ -5235,7 +5299,7 @@ type UndeleteVolumeResponse struct {
 
 func (x *UndeleteVolumeResponse) Reset() {
 	*x = UndeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5311,7 @@ func (x *UndeleteVolumeResponse) String() string {
 func (*UndeleteVolumeResponse) ProtoMessage() {}
 
 func (x *UndeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5324,7 @@ func (x *UndeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UndeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *UndeleteVolumeResponse) GetVolume() *VolumeInfo {
@@ -5280,7 +5344,7 @@ type PurgeVolumeRequest struct {
 
 func (x *PurgeVolumeRequest) Reset() {
 	*x = PurgeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5292,7 +5356,7 @@ func (x *PurgeVolumeRequest) String() string {
 func (*PurgeVolumeRequest) ProtoMessage() {}
 
 func (x *PurgeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5305,7 +5369,7 @@ func (x *PurgeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PurgeVolumeRequest) GetVolume() string {
@@ -5323,7 +5387,7 @@ type PurgeVolumeResponse struct {
 
 func (x *PurgeVolumeResponse) Reset() {
 	*x = PurgeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5335,7 +5399,7 @@ func (x *PurgeVolumeResponse) String() string {
 func (*PurgeVolumeResponse) ProtoMessage() {}
 
 func (x *PurgeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5348,7 +5412,7 @@ func (x *PurgeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
 }
 
 type StartVolumeRequest struct {
@@ -5362,7 +5426,7 @@ type StartVolumeRequest struct {
 
 func (x *StartVolumeRequest) Reset() {
 	*x = StartVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5438,7 @@ func (x *StartVolumeRequest) String() string {
 func (*StartVolumeRequest) ProtoMessage() {}
 
 func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5451,7 @@ func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StartVolumeRequest) GetVolume() string {
@@ -5413,7 +5477,7 @@ type StartVolumeResponse struct {
 
 func (x *StartVolumeResponse) Reset() {
 	*x = StartVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5425,7 +5489,7 @@ func (x *StartVolumeResponse) String() string {
 func (*StartVolumeResponse) ProtoMessage() {}
 
 func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5438,7 +5502,7 @@ func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StartVolumeResponse) GetVolume() *VolumeInfo {
@@ -5458,7 +5522,7 @@ type StopVolumeRequest struct {
 
 func (x *StopVolumeRequest) Reset() {
 	*x = StopVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5534,7 @@ func (x *StopVolumeRequest) String() string {
 func (*StopVolumeRequest) ProtoMessage() {}
 
 func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5547,7 @@ func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StopVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StopVolumeRequest) GetVolume() string {
@@ -5508,7 +5572,7 @@ type StopVolumeResponse struct {
 
 func (x *StopVolumeResponse) Reset() {
 	*x = StopVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5520,7 +5584,7 @@ func (x *StopVolumeResponse) String() string {
 func (*StopVolumeResponse) ProtoMessage() {}
 
 func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5533,7 +5597,7 @@ func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StopVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
 }
 
 type ResizeVolumeRequest struct {
@@ -5551,7 +5615,7 @@ type ResizeVolumeRequest struct {
 
 func (x *ResizeVolumeRequest) Reset() {
 	*x = ResizeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5627,7 @@ func (x *ResizeVolumeRequest) String() string {
 func (*ResizeVolumeRequest) ProtoMessage() {}
 
 func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5576,7 +5640,7 @@ func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ResizeVolumeRequest) GetVolume() string {
@@ -5616,7 +5680,7 @@ type ResizeVolumeResponse struct {
 
 func (x *ResizeVolumeResponse) Reset() {
 	*x = ResizeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5628,7 +5692,7 @@ func (x *ResizeVolumeResponse) String() string {
 func (*ResizeVolumeResponse) ProtoMessage() {}
 
 func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5641,7 +5705,7 @@ func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ResizeVolumeResponse) GetVolume() *VolumeInfo {
@@ -5677,7 +5741,7 @@ type SetVolumeRequest struct {
 
 func (x *SetVolumeRequest) Reset() {
 	*x = SetVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +5753,7 @@ func (x *SetVolumeRequest) String() string {
 func (*SetVolumeRequest) ProtoMessage() {}
 
 func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +5766,7 @@ func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SetVolumeRequest) GetVolume() string {
@@ -5805,7 +5869,7 @@ type SetVolumeResponse struct {
 
 func (x *SetVolumeResponse) Reset() {
 	*x = SetVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5817,7 +5881,7 @@ func (x *SetVolumeResponse) String() string {
 func (*SetVolumeResponse) ProtoMessage() {}
 
 func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5830,7 +5894,7 @@ func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SetVolumeResponse) GetVolume() *VolumeInfo {
@@ -5851,7 +5915,7 @@ type AddMirrorRequest struct {
 
 func (x *AddMirrorRequest) Reset() {
 	*x = AddMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +5927,7 @@ func (x *AddMirrorRequest) String() string {
 func (*AddMirrorRequest) ProtoMessage() {}
 
 func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +5940,7 @@ func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AddMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AddMirrorRequest) GetVolume() string {
@@ -5909,7 +5973,7 @@ type AddMirrorResponse struct {
 
 func (x *AddMirrorResponse) Reset() {
 	*x = AddMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5921,7 +5985,7 @@ func (x *AddMirrorResponse) String() string {
 func (*AddMirrorResponse) ProtoMessage() {}
 
 func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5934,7 +5998,7 @@ func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorResponse.ProtoReflect.Descriptor instead.
 func (*AddMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AddMirrorResponse) GetVolume() *VolumeInfo {
@@ -5954,7 +6018,7 @@ type RemoveMirrorRequest struct {
 
 func (x *RemoveMirrorRequest) Reset() {
 	*x = RemoveMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5966,7 +6030,7 @@ func (x *RemoveMirrorRequest) String() string {
 func (*RemoveMirrorRequest) ProtoMessage() {}
 
 func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5979,7 +6043,7 @@ func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RemoveMirrorRequest) GetVolume() string {
@@ -6005,7 +6069,7 @@ type RemoveMirrorResponse struct {
 
 func (x *RemoveMirrorResponse) Reset() {
 	*x = RemoveMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6017,7 +6081,7 @@ func (x *RemoveMirrorResponse) String() string {
 func (*RemoveMirrorResponse) ProtoMessage() {}
 
 func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6030,7 +6094,7 @@ func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RemoveMirrorResponse) GetVolume() *VolumeInfo {
@@ -6051,7 +6115,7 @@ type SetPlexRequest struct {
 
 func (x *SetPlexRequest) Reset() {
 	*x = SetPlexRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6063,7 +6127,7 @@ func (x *SetPlexRequest) String() string {
 func (*SetPlexRequest) ProtoMessage() {}
 
 func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6076,7 +6140,7 @@ func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexRequest.ProtoReflect.Descriptor instead.
 func (*SetPlexRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SetPlexRequest) GetVolume() string {
@@ -6109,7 +6173,7 @@ type SetPlexResponse struct {
 
 func (x *SetPlexResponse) Reset() {
 	*x = SetPlexResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6121,7 +6185,7 @@ func (x *SetPlexResponse) String() string {
 func (*SetPlexResponse) ProtoMessage() {}
 
 func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6134,7 +6198,7 @@ func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexResponse.ProtoReflect.Descriptor instead.
 func (*SetPlexResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *SetPlexResponse) GetVolume() *VolumeInfo {
@@ -6162,7 +6226,7 @@ type AttachVolumeRequest struct {
 
 func (x *AttachVolumeRequest) Reset() {
 	*x = AttachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6174,7 +6238,7 @@ func (x *AttachVolumeRequest) String() string {
 func (*AttachVolumeRequest) ProtoMessage() {}
 
 func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6187,7 +6251,7 @@ func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*AttachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AttachVolumeRequest) GetVolume() string {
@@ -6243,7 +6307,7 @@ type AttachVolumeResponse struct {
 
 func (x *AttachVolumeResponse) Reset() {
 	*x = AttachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6255,7 +6319,7 @@ func (x *AttachVolumeResponse) String() string {
 func (*AttachVolumeResponse) ProtoMessage() {}
 
 func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6268,7 +6332,7 @@ func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*AttachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AttachVolumeResponse) GetDevice() string {
@@ -6297,7 +6361,7 @@ type DetachVolumeRequest struct {
 
 func (x *DetachVolumeRequest) Reset() {
 	*x = DetachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6309,7 +6373,7 @@ func (x *DetachVolumeRequest) String() string {
 func (*DetachVolumeRequest) ProtoMessage() {}
 
 func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6322,7 +6386,7 @@ func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DetachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DetachVolumeRequest) GetVolume() string {
@@ -6354,7 +6418,7 @@ type DetachVolumeResponse struct {
 
 func (x *DetachVolumeResponse) Reset() {
 	*x = DetachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6366,7 +6430,7 @@ func (x *DetachVolumeResponse) String() string {
 func (*DetachVolumeResponse) ProtoMessage() {}
 
 func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6379,7 +6443,7 @@ func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DetachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
 }
 
 type SetVolumeUserRequest struct {
@@ -6398,7 +6462,7 @@ type SetVolumeUserRequest struct {
 
 func (x *SetVolumeUserRequest) Reset() {
 	*x = SetVolumeUserRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6474,7 @@ func (x *SetVolumeUserRequest) String() string {
 func (*SetVolumeUserRequest) ProtoMessage() {}
 
 func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6487,7 @@ func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetVolumeUserRequest) GetVolume() string {
@@ -6469,7 +6533,7 @@ type SetVolumeUserResponse struct {
 
 func (x *SetVolumeUserResponse) Reset() {
 	*x = SetVolumeUserResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6481,7 +6545,7 @@ func (x *SetVolumeUserResponse) String() string {
 func (*SetVolumeUserResponse) ProtoMessage() {}
 
 func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6494,7 +6558,7 @@ func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
 }
 
 type ScrubVolumeRequest struct {
@@ -6506,7 +6570,7 @@ type ScrubVolumeRequest struct {
 
 func (x *ScrubVolumeRequest) Reset() {
 	*x = ScrubVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6518,7 +6582,7 @@ func (x *ScrubVolumeRequest) String() string {
 func (*ScrubVolumeRequest) ProtoMessage() {}
 
 func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6531,7 +6595,7 @@ func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ScrubVolumeRequest) GetVolume() string {
@@ -6549,7 +6613,7 @@ type ScrubVolumeResponse struct {
 
 func (x *ScrubVolumeResponse) Reset() {
 	*x = ScrubVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6561,7 +6625,7 @@ func (x *ScrubVolumeResponse) String() string {
 func (*ScrubVolumeResponse) ProtoMessage() {}
 
 func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6574,7 +6638,7 @@ func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
 }
 
 type LargestVolumeRequest struct {
@@ -6588,7 +6652,7 @@ type LargestVolumeRequest struct {
 
 func (x *LargestVolumeRequest) Reset() {
 	*x = LargestVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6600,7 +6664,7 @@ func (x *LargestVolumeRequest) String() string {
 func (*LargestVolumeRequest) ProtoMessage() {}
 
 func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6613,7 +6677,7 @@ func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeRequest.ProtoReflect.Descriptor instead.
 func (*LargestVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *LargestVolumeRequest) GetGroup() string {
@@ -6646,7 +6710,7 @@ type LargestVolumeResponse struct {
 
 func (x *LargestVolumeResponse) Reset() {
 	*x = LargestVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6658,7 +6722,7 @@ func (x *LargestVolumeResponse) String() string {
 func (*LargestVolumeResponse) ProtoMessage() {}
 
 func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6671,7 +6735,7 @@ func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeResponse.ProtoReflect.Descriptor instead.
 func (*LargestVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *LargestVolumeResponse) GetSize() int64 {
@@ -6697,7 +6761,7 @@ type ExportVolumeRequest struct {
 
 func (x *ExportVolumeRequest) Reset() {
 	*x = ExportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6773,7 @@ func (x *ExportVolumeRequest) String() string {
 func (*ExportVolumeRequest) ProtoMessage() {}
 
 func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +6786,7 @@ func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ExportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ExportVolumeRequest) GetVolume() string {
@@ -6776,7 +6840,7 @@ type ExportVolumeResponse struct {
 
 func (x *ExportVolumeResponse) Reset() {
 	*x = ExportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6788,7 +6852,7 @@ func (x *ExportVolumeResponse) String() string {
 func (*ExportVolumeResponse) ProtoMessage() {}
 
 func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6801,7 +6865,7 @@ func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ExportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ExportVolumeResponse) GetExport() *ExportInfo {
@@ -6823,7 +6887,7 @@ type UnexportVolumeRequest struct {
 
 func (x *UnexportVolumeRequest) Reset() {
 	*x = UnexportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6835,7 +6899,7 @@ func (x *UnexportVolumeRequest) String() string {
 func (*UnexportVolumeRequest) ProtoMessage() {}
 
 func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6848,7 +6912,7 @@ func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *UnexportVolumeRequest) GetVolume() string {
@@ -6880,7 +6944,7 @@ type UnexportVolumeResponse struct {
 
 func (x *UnexportVolumeResponse) Reset() {
 	*x = UnexportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6892,7 +6956,7 @@ func (x *UnexportVolumeResponse) String() string {
 func (*UnexportVolumeResponse) ProtoMessage() {}
 
 func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6905,7 +6969,7 @@ func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
 }
 
 type VolumeSetInfo struct {
@@ -6920,7 +6984,7 @@ type VolumeSetInfo struct {
 
 func (x *VolumeSetInfo) Reset() {
 	*x = VolumeSetInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6932,7 +6996,7 @@ func (x *VolumeSetInfo) String() string {
 func (*VolumeSetInfo) ProtoMessage() {}
 
 func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6945,7 +7009,7 @@ func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSetInfo.ProtoReflect.Descriptor instead.
 func (*VolumeSetInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *VolumeSetInfo) GetGroup() string {
@@ -6978,7 +7042,7 @@ type ListVolumeSetsRequest struct {
 
 func (x *ListVolumeSetsRequest) Reset() {
 	*x = ListVolumeSetsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6990,7 +7054,7 @@ func (x *ListVolumeSetsRequest) String() string {
 func (*ListVolumeSetsRequest) ProtoMessage() {}
 
 func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7003,7 +7067,7 @@ func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListVolumeSetsRequest) GetGroup() string {
@@ -7022,7 +7086,7 @@ type ListVolumeSetsResponse struct {
 
 func (x *ListVolumeSetsResponse) Reset() {
 	*x = ListVolumeSetsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7098,7 @@ func (x *ListVolumeSetsResponse) String() string {
 func (*ListVolumeSetsResponse) ProtoMessage() {}
 
 func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7111,7 @@ func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListVolumeSetsResponse) GetSets() []*VolumeSetInfo {
@@ -7070,7 +7134,7 @@ type ChangeVolumeSetRequest struct {
 
 func (x *ChangeVolumeSetRequest) Reset() {
 	*x = ChangeVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7146,7 @@ func (x *ChangeVolumeSetRequest) String() string {
 func (*ChangeVolumeSetRequest) ProtoMessage() {}
 
 func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7159,7 @@ func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChangeVolumeSetRequest) GetSet() string {
@@ -7128,7 +7192,7 @@ type ChangeVolumeSetResponse struct {
 
 func (x *ChangeVolumeSetResponse) Reset() {
 	*x = ChangeVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7140,7 +7204,7 @@ func (x *ChangeVolumeSetResponse) String() string {
 func (*ChangeVolumeSetResponse) ProtoMessage() {}
 
 func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7153,7 +7217,7 @@ func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{110}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ChangeVolumeSetResponse) GetSet() *VolumeSetInfo {
@@ -7177,7 +7241,7 @@ type RunVolumeSetRequest struct {
 
 func (x *RunVolumeSetRequest) Reset() {
 	*x = RunVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7189,7 +7253,7 @@ func (x *RunVolumeSetRequest) String() string {
 func (*RunVolumeSetRequest) ProtoMessage() {}
 
 func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7202,7 +7266,7 @@ func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{111}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RunVolumeSetRequest) GetSet() string {
@@ -7235,7 +7299,7 @@ type RunVolumeSetResponse struct {
 
 func (x *RunVolumeSetResponse) Reset() {
 	*x = RunVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7247,7 +7311,7 @@ func (x *RunVolumeSetResponse) String() string {
 func (*RunVolumeSetResponse) ProtoMessage() {}
 
 func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7260,7 +7324,7 @@ func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{112}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
@@ -7295,7 +7359,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7307,7 +7371,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7320,7 +7384,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{113}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *TaskInfo) GetId() string {
@@ -7416,7 +7480,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7428,7 +7492,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7441,7 +7505,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{114}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListTasksRequest) GetVolume() string {
@@ -7460,7 +7524,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7472,7 +7536,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7485,7 +7549,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{115}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ListTasksResponse) GetTasks() []*TaskInfo {
@@ -7504,7 +7568,7 @@ type WatchTasksRequest struct {
 
 func (x *WatchTasksRequest) Reset() {
 	*x = WatchTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +7580,7 @@ func (x *WatchTasksRequest) String() string {
 func (*WatchTasksRequest) ProtoMessage() {}
 
 func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +7593,7 @@ func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTasksRequest.ProtoReflect.Descriptor instead.
 func (*WatchTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{116}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *WatchTasksRequest) GetVolume() string {
@@ -7552,7 +7616,7 @@ type SetTaskRequest struct {
 
 func (x *SetTaskRequest) Reset() {
 	*x = SetTaskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7564,7 +7628,7 @@ func (x *SetTaskRequest) String() string {
 func (*SetTaskRequest) ProtoMessage() {}
 
 func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7577,7 +7641,7 @@ func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskRequest.ProtoReflect.Descriptor instead.
 func (*SetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{117}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SetTaskRequest) GetId() string {
@@ -7616,7 +7680,7 @@ type SetTaskResponse struct {
 
 func (x *SetTaskResponse) Reset() {
 	*x = SetTaskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7628,7 +7692,7 @@ func (x *SetTaskResponse) String() string {
 func (*SetTaskResponse) ProtoMessage() {}
 
 func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7641,7 +7705,7 @@ func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskResponse.ProtoReflect.Descriptor instead.
 func (*SetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{118}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{119}
 }
 
 var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
@@ -7938,7 +8002,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x9f\b\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xd0\b\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7976,11 +8040,15 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05scrub\x18x \x01(\v2\x16.holdfast.v1.ScrubInfoR\x05scrub\x12>\n" +
 	"\n" +
 	"encryption\x18\x8c\x01 \x01(\v2\x1d.holdfast.v1.VolumeEncryptionR\n" +
-	"encryption\x1a7\n" +
+	"encryption\x12/\n" +
+	"\x05zones\x18\xb4\x01 \x01(\v2\x18.holdfast.v1.VolumeZonesR\x05zones\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
-	"\x05_used\"\x9a\x01\n" +
+	"\x05_used\";\n" +
+	"\vVolumeZones\x12\x12\n" +
+	"\x04sole\x18\x01 \x03(\tR\x04sole\x12\x18\n" +
+	"\aunknown\x18\x02 \x01(\bR\aunknown\"\x9a\x01\n" +
 	"\tScrubInfo\x12.\n" +
 	"\x04last\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12/\n" +
 	"\x05every\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12,\n" +
@@ -8322,7 +8390,7 @@ func file_api_holdfast_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
+var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
 var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(DiskState)(0),                     // 0: holdfast.v1.DiskState
 	(VolumeState)(0),                   // 1: holdfast.v1.VolumeState
@@ -8383,96 +8451,97 @@ var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(*DiskGroupHistoryResponse)(nil),   // 56: holdfast.v1.DiskGroupHistoryResponse
 	(*DiskGroupChange)(nil),            // 57: holdfast.v1.DiskGroupChange
 	(*VolumeInfo)(nil),                 // 58: holdfast.v1.VolumeInfo
-	(*ScrubInfo)(nil),                  // 59: holdfast.v1.ScrubInfo
-	(*VolumeLimits)(nil),               // 60: holdfast.v1.VolumeLimits
-	(*PlexInfo)(nil),                   // 61: holdfast.v1.PlexInfo
-	(*ExportInfo)(nil),                 // 62: holdfast.v1.ExportInfo
-	(*ListVolumesRequest)(nil),         // 63: holdfast.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),        // 64: holdfast.v1.ListVolumesResponse
-	(*ShowVolumeRequest)(nil),          // 65: holdfast.v1.ShowVolumeRequest
-	(*ShowVolumeResponse)(nil),         // 66: holdfast.v1.ShowVolumeResponse
-	(*CreateVolumeRequest)(nil),        // 67: holdfast.v1.CreateVolumeRequest
-	(*VolumeRules)(nil),                // 68: holdfast.v1.VolumeRules
-	(*RelayoutInfo)(nil),               // 69: holdfast.v1.RelayoutInfo
-	(*CreateVolumeResponse)(nil),       // 70: holdfast.v1.CreateVolumeResponse
-	(*DeleteVolumeRequest)(nil),        // 71: holdfast.v1.DeleteVolumeRequest
-	(*DeleteVolumeResponse)(nil),       // 72: holdfast.v1.DeleteVolumeResponse
-	(*DeletedVolumeInfo)(nil),          // 73: holdfast.v1.DeletedVolumeInfo
-	(*ListDeletedVolumesRequest)(nil),  // 74: holdfast.v1.ListDeletedVolumesRequest
-	(*ListDeletedVolumesResponse)(nil), // 75: holdfast.v1.ListDeletedVolumesResponse
-	(*UndeleteVolumeRequest)(nil),      // 76: holdfast.v1.UndeleteVolumeRequest
-	(*UndeleteVolumeResponse)(nil),     // 77: holdfast.v1.UndeleteVolumeResponse
-	(*PurgeVolumeRequest)(nil),         // 78: holdfast.v1.PurgeVolumeRequest
-	(*PurgeVolumeResponse)(nil),        // 79: holdfast.v1.PurgeVolumeResponse
-	(*StartVolumeRequest)(nil),         // 80: holdfast.v1.StartVolumeRequest
-	(*StartVolumeResponse)(nil),        // 81: holdfast.v1.StartVolumeResponse
-	(*StopVolumeRequest)(nil),          // 82: holdfast.v1.StopVolumeRequest
-	(*StopVolumeResponse)(nil),         // 83: holdfast.v1.StopVolumeResponse
-	(*ResizeVolumeRequest)(nil),        // 84: holdfast.v1.ResizeVolumeRequest
-	(*ResizeVolumeResponse)(nil),       // 85: holdfast.v1.ResizeVolumeResponse
-	(*SetVolumeRequest)(nil),           // 86: holdfast.v1.SetVolumeRequest
-	(*SetVolumeResponse)(nil),          // 87: holdfast.v1.SetVolumeResponse
-	(*AddMirrorRequest)(nil),           // 88: holdfast.v1.AddMirrorRequest
-	(*AddMirrorResponse)(nil),          // 89: holdfast.v1.AddMirrorResponse
-	(*RemoveMirrorRequest)(nil),        // 90: holdfast.v1.RemoveMirrorRequest
-	(*RemoveMirrorResponse)(nil),       // 91: holdfast.v1.RemoveMirrorResponse
-	(*SetPlexRequest)(nil),             // 92: holdfast.v1.SetPlexRequest
-	(*SetPlexResponse)(nil),            // 93: holdfast.v1.SetPlexResponse
-	(*AttachVolumeRequest)(nil),        // 94: holdfast.v1.AttachVolumeRequest
-	(*AttachVolumeResponse)(nil),       // 95: holdfast.v1.AttachVolumeResponse
-	(*DetachVolumeRequest)(nil),        // 96: holdfast.v1.DetachVolumeRequest
-	(*DetachVolumeResponse)(nil),       // 97: holdfast.v1.DetachVolumeResponse
-	(*SetVolumeUserRequest)(nil),       // 98: holdfast.v1.SetVolumeUserRequest
-	(*SetVolumeUserResponse)(nil),      // 99: holdfast.v1.SetVolumeUserResponse
-	(*ScrubVolumeRequest)(nil),         // 100: holdfast.v1.ScrubVolumeRequest
-	(*ScrubVolumeResponse)(nil),        // 101: holdfast.v1.ScrubVolumeResponse
-	(*LargestVolumeRequest)(nil),       // 102: holdfast.v1.LargestVolumeRequest
-	(*LargestVolumeResponse)(nil),      // 103: holdfast.v1.LargestVolumeResponse
-	(*ExportVolumeRequest)(nil),        // 104: holdfast.v1.ExportVolumeRequest
-	(*ExportVolumeResponse)(nil),       // 105: holdfast.v1.ExportVolumeResponse
-	(*UnexportVolumeRequest)(nil),      // 106: holdfast.v1.UnexportVolumeRequest
-	(*UnexportVolumeResponse)(nil),     // 107: holdfast.v1.UnexportVolumeResponse
-	(*VolumeSetInfo)(nil),              // 108: holdfast.v1.VolumeSetInfo
-	(*ListVolumeSetsRequest)(nil),      // 109: holdfast.v1.ListVolumeSetsRequest
-	(*ListVolumeSetsResponse)(nil),     // 110: holdfast.v1.ListVolumeSetsResponse
-	(*ChangeVolumeSetRequest)(nil),     // 111: holdfast.v1.ChangeVolumeSetRequest
-	(*ChangeVolumeSetResponse)(nil),    // 112: holdfast.v1.ChangeVolumeSetResponse
-	(*RunVolumeSetRequest)(nil),        // 113: holdfast.v1.RunVolumeSetRequest
-	(*RunVolumeSetResponse)(nil),       // 114: holdfast.v1.RunVolumeSetResponse
-	(*TaskInfo)(nil),                   // 115: holdfast.v1.TaskInfo
-	(*ListTasksRequest)(nil),           // 116: holdfast.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),          // 117: holdfast.v1.ListTasksResponse
-	(*WatchTasksRequest)(nil),          // 118: holdfast.v1.WatchTasksRequest
-	(*SetTaskRequest)(nil),             // 119: holdfast.v1.SetTaskRequest
-	(*SetTaskResponse)(nil),            // 120: holdfast.v1.SetTaskResponse
-	nil,                                // 121: holdfast.v1.MeasureDiskResponse.SizesEntry
-	nil,                                // 122: holdfast.v1.DiskGroupInfo.MissingDisksEntry
-	nil,                                // 123: holdfast.v1.SharedGroup.FreeEntry
-	nil,                                // 124: holdfast.v1.SharedVolume.TagsEntry
-	nil,                                // 125: holdfast.v1.SharedVolume.CopiesEntry
-	nil,                                // 126: holdfast.v1.VolumeInfo.TagsEntry
-	nil,                                // 127: holdfast.v1.CreateVolumeRequest.TagsEntry
-	nil,                                // 128: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*VolumeEncryption)(nil),           // 129: holdfast.v1.VolumeEncryption
-	(*timestamppb.Timestamp)(nil),      // 130: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 131: google.protobuf.Duration
-	(*NewEncryption)(nil),              // 132: holdfast.v1.NewEncryption
+	(*VolumeZones)(nil),                // 59: holdfast.v1.VolumeZones
+	(*ScrubInfo)(nil),                  // 60: holdfast.v1.ScrubInfo
+	(*VolumeLimits)(nil),               // 61: holdfast.v1.VolumeLimits
+	(*PlexInfo)(nil),                   // 62: holdfast.v1.PlexInfo
+	(*ExportInfo)(nil),                 // 63: holdfast.v1.ExportInfo
+	(*ListVolumesRequest)(nil),         // 64: holdfast.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),        // 65: holdfast.v1.ListVolumesResponse
+	(*ShowVolumeRequest)(nil),          // 66: holdfast.v1.ShowVolumeRequest
+	(*ShowVolumeResponse)(nil),         // 67: holdfast.v1.ShowVolumeResponse
+	(*CreateVolumeRequest)(nil),        // 68: holdfast.v1.CreateVolumeRequest
+	(*VolumeRules)(nil),                // 69: holdfast.v1.VolumeRules
+	(*RelayoutInfo)(nil),               // 70: holdfast.v1.RelayoutInfo
+	(*CreateVolumeResponse)(nil),       // 71: holdfast.v1.CreateVolumeResponse
+	(*DeleteVolumeRequest)(nil),        // 72: holdfast.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil),       // 73: holdfast.v1.DeleteVolumeResponse
+	(*DeletedVolumeInfo)(nil),          // 74: holdfast.v1.DeletedVolumeInfo
+	(*ListDeletedVolumesRequest)(nil),  // 75: holdfast.v1.ListDeletedVolumesRequest
+	(*ListDeletedVolumesResponse)(nil), // 76: holdfast.v1.ListDeletedVolumesResponse
+	(*UndeleteVolumeRequest)(nil),      // 77: holdfast.v1.UndeleteVolumeRequest
+	(*UndeleteVolumeResponse)(nil),     // 78: holdfast.v1.UndeleteVolumeResponse
+	(*PurgeVolumeRequest)(nil),         // 79: holdfast.v1.PurgeVolumeRequest
+	(*PurgeVolumeResponse)(nil),        // 80: holdfast.v1.PurgeVolumeResponse
+	(*StartVolumeRequest)(nil),         // 81: holdfast.v1.StartVolumeRequest
+	(*StartVolumeResponse)(nil),        // 82: holdfast.v1.StartVolumeResponse
+	(*StopVolumeRequest)(nil),          // 83: holdfast.v1.StopVolumeRequest
+	(*StopVolumeResponse)(nil),         // 84: holdfast.v1.StopVolumeResponse
+	(*ResizeVolumeRequest)(nil),        // 85: holdfast.v1.ResizeVolumeRequest
+	(*ResizeVolumeResponse)(nil),       // 86: holdfast.v1.ResizeVolumeResponse
+	(*SetVolumeRequest)(nil),           // 87: holdfast.v1.SetVolumeRequest
+	(*SetVolumeResponse)(nil),          // 88: holdfast.v1.SetVolumeResponse
+	(*AddMirrorRequest)(nil),           // 89: holdfast.v1.AddMirrorRequest
+	(*AddMirrorResponse)(nil),          // 90: holdfast.v1.AddMirrorResponse
+	(*RemoveMirrorRequest)(nil),        // 91: holdfast.v1.RemoveMirrorRequest
+	(*RemoveMirrorResponse)(nil),       // 92: holdfast.v1.RemoveMirrorResponse
+	(*SetPlexRequest)(nil),             // 93: holdfast.v1.SetPlexRequest
+	(*SetPlexResponse)(nil),            // 94: holdfast.v1.SetPlexResponse
+	(*AttachVolumeRequest)(nil),        // 95: holdfast.v1.AttachVolumeRequest
+	(*AttachVolumeResponse)(nil),       // 96: holdfast.v1.AttachVolumeResponse
+	(*DetachVolumeRequest)(nil),        // 97: holdfast.v1.DetachVolumeRequest
+	(*DetachVolumeResponse)(nil),       // 98: holdfast.v1.DetachVolumeResponse
+	(*SetVolumeUserRequest)(nil),       // 99: holdfast.v1.SetVolumeUserRequest
+	(*SetVolumeUserResponse)(nil),      // 100: holdfast.v1.SetVolumeUserResponse
+	(*ScrubVolumeRequest)(nil),         // 101: holdfast.v1.ScrubVolumeRequest
+	(*ScrubVolumeResponse)(nil),        // 102: holdfast.v1.ScrubVolumeResponse
+	(*LargestVolumeRequest)(nil),       // 103: holdfast.v1.LargestVolumeRequest
+	(*LargestVolumeResponse)(nil),      // 104: holdfast.v1.LargestVolumeResponse
+	(*ExportVolumeRequest)(nil),        // 105: holdfast.v1.ExportVolumeRequest
+	(*ExportVolumeResponse)(nil),       // 106: holdfast.v1.ExportVolumeResponse
+	(*UnexportVolumeRequest)(nil),      // 107: holdfast.v1.UnexportVolumeRequest
+	(*UnexportVolumeResponse)(nil),     // 108: holdfast.v1.UnexportVolumeResponse
+	(*VolumeSetInfo)(nil),              // 109: holdfast.v1.VolumeSetInfo
+	(*ListVolumeSetsRequest)(nil),      // 110: holdfast.v1.ListVolumeSetsRequest
+	(*ListVolumeSetsResponse)(nil),     // 111: holdfast.v1.ListVolumeSetsResponse
+	(*ChangeVolumeSetRequest)(nil),     // 112: holdfast.v1.ChangeVolumeSetRequest
+	(*ChangeVolumeSetResponse)(nil),    // 113: holdfast.v1.ChangeVolumeSetResponse
+	(*RunVolumeSetRequest)(nil),        // 114: holdfast.v1.RunVolumeSetRequest
+	(*RunVolumeSetResponse)(nil),       // 115: holdfast.v1.RunVolumeSetResponse
+	(*TaskInfo)(nil),                   // 116: holdfast.v1.TaskInfo
+	(*ListTasksRequest)(nil),           // 117: holdfast.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),          // 118: holdfast.v1.ListTasksResponse
+	(*WatchTasksRequest)(nil),          // 119: holdfast.v1.WatchTasksRequest
+	(*SetTaskRequest)(nil),             // 120: holdfast.v1.SetTaskRequest
+	(*SetTaskResponse)(nil),            // 121: holdfast.v1.SetTaskResponse
+	nil,                                // 122: holdfast.v1.MeasureDiskResponse.SizesEntry
+	nil,                                // 123: holdfast.v1.DiskGroupInfo.MissingDisksEntry
+	nil,                                // 124: holdfast.v1.SharedGroup.FreeEntry
+	nil,                                // 125: holdfast.v1.SharedVolume.TagsEntry
+	nil,                                // 126: holdfast.v1.SharedVolume.CopiesEntry
+	nil,                                // 127: holdfast.v1.VolumeInfo.TagsEntry
+	nil,                                // 128: holdfast.v1.CreateVolumeRequest.TagsEntry
+	nil,                                // 129: holdfast.v1.SetVolumeRequest.TagsEntry
+	(*VolumeEncryption)(nil),           // 130: holdfast.v1.VolumeEncryption
+	(*timestamppb.Timestamp)(nil),      // 131: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 132: google.protobuf.Duration
+	(*NewEncryption)(nil),              // 133: holdfast.v1.NewEncryption
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	10,  // 0: holdfast.v1.ResizeDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	121, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
+	122, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
 	10,  // 2: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
 	0,   // 3: holdfast.v1.DiskInfo.state:type_name -> holdfast.v1.DiskState
 	10,  // 4: holdfast.v1.InitDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
 	10,  // 5: holdfast.v1.IdentifyDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	122, // 6: holdfast.v1.DiskGroupInfo.missing_disks:type_name -> holdfast.v1.DiskGroupInfo.MissingDisksEntry
+	123, // 6: holdfast.v1.DiskGroupInfo.missing_disks:type_name -> holdfast.v1.DiskGroupInfo.MissingDisksEntry
 	17,  // 7: holdfast.v1.ListDiskGroupsResponse.groups:type_name -> holdfast.v1.DiskGroupInfo
 	17,  // 8: holdfast.v1.ShowDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
 	10,  // 9: holdfast.v1.ShowDiskGroupResponse.disks:type_name -> holdfast.v1.DiskInfo
 	58,  // 10: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
 	25,  // 11: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
 	22,  // 12: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
-	68,  // 13: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
+	69,  // 13: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
 	23,  // 14: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
 	24,  // 15: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
 	22,  // 16: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
@@ -8485,162 +8554,163 @@ var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	17,  // 23: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
 	51,  // 24: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
 	53,  // 25: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
-	123, // 26: holdfast.v1.SharedGroup.free:type_name -> holdfast.v1.SharedGroup.FreeEntry
+	124, // 26: holdfast.v1.SharedGroup.free:type_name -> holdfast.v1.SharedGroup.FreeEntry
 	52,  // 27: holdfast.v1.SharedGroup.schedules:type_name -> holdfast.v1.SharedSchedule
 	54,  // 28: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
-	124, // 29: holdfast.v1.SharedVolume.tags:type_name -> holdfast.v1.SharedVolume.TagsEntry
-	125, // 30: holdfast.v1.SharedVolume.copies:type_name -> holdfast.v1.SharedVolume.CopiesEntry
-	129, // 31: holdfast.v1.SharedVolume.encryption:type_name -> holdfast.v1.VolumeEncryption
+	125, // 29: holdfast.v1.SharedVolume.tags:type_name -> holdfast.v1.SharedVolume.TagsEntry
+	126, // 30: holdfast.v1.SharedVolume.copies:type_name -> holdfast.v1.SharedVolume.CopiesEntry
+	130, // 31: holdfast.v1.SharedVolume.encryption:type_name -> holdfast.v1.VolumeEncryption
 	57,  // 32: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	130, // 33: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	131, // 33: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
 	1,   // 34: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
-	61,  // 35: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	126, // 36: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
-	62,  // 37: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
+	62,  // 35: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
+	127, // 36: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	63,  // 37: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
 	54,  // 38: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
-	60,  // 39: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	69,  // 40: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
-	59,  // 41: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
-	129, // 42: holdfast.v1.VolumeInfo.encryption:type_name -> holdfast.v1.VolumeEncryption
-	130, // 43: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
-	131, // 44: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
-	130, // 45: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
-	131, // 46: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	58,  // 47: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	58,  // 48: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	68,  // 49: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	127, // 50: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	131, // 51: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
-	132, // 52: holdfast.v1.CreateVolumeRequest.encryption:type_name -> holdfast.v1.NewEncryption
-	68,  // 53: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
-	68,  // 54: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
-	58,  // 55: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	73,  // 56: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
-	130, // 57: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
-	130, // 58: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
-	73,  // 59: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
-	58,  // 60: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 61: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 62: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	128, // 63: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	131, // 64: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	131, // 65: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
-	58,  // 66: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 67: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 68: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	58,  // 69: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	54,  // 70: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	68,  // 71: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	62,  // 72: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	108, // 73: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	108, // 74: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	58,  // 75: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	130, // 76: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	131, // 77: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	115, // 78: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	8,   // 79: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	11,  // 80: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	13,  // 81: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	15,  // 82: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	6,   // 83: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	2,   // 84: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
-	4,   // 85: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
-	18,  // 86: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	20,  // 87: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	27,  // 88: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	29,  // 89: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	31,  // 90: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	33,  // 91: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	35,  // 92: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	37,  // 93: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	39,  // 94: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	41,  // 95: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	43,  // 96: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	45,  // 97: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	47,  // 98: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	49,  // 99: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	55,  // 100: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	63,  // 101: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	65,  // 102: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	67,  // 103: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	71,  // 104: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	74,  // 105: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
-	76,  // 106: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
-	78,  // 107: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
-	80,  // 108: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	82,  // 109: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	84,  // 110: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	86,  // 111: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	88,  // 112: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	90,  // 113: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	92,  // 114: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	94,  // 115: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	98,  // 116: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	96,  // 117: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	100, // 118: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	102, // 119: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	104, // 120: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	106, // 121: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	109, // 122: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	111, // 123: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	113, // 124: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	116, // 125: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	118, // 126: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	119, // 127: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	9,   // 128: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	12,  // 129: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	14,  // 130: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	16,  // 131: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	7,   // 132: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	3,   // 133: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
-	5,   // 134: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
-	19,  // 135: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	21,  // 136: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	28,  // 137: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	30,  // 138: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	32,  // 139: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	34,  // 140: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	36,  // 141: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	38,  // 142: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	40,  // 143: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	42,  // 144: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	44,  // 145: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	46,  // 146: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	48,  // 147: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	50,  // 148: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	56,  // 149: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	64,  // 150: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	66,  // 151: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	70,  // 152: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	72,  // 153: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	75,  // 154: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
-	77,  // 155: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
-	79,  // 156: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
-	81,  // 157: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	83,  // 158: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	85,  // 159: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	87,  // 160: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	89,  // 161: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	91,  // 162: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	93,  // 163: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	95,  // 164: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	99,  // 165: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	97,  // 166: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	101, // 167: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	103, // 168: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	105, // 169: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	107, // 170: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	110, // 171: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	112, // 172: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	114, // 173: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	117, // 174: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	117, // 175: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	120, // 176: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	128, // [128:177] is the sub-list for method output_type
-	79,  // [79:128] is the sub-list for method input_type
-	79,  // [79:79] is the sub-list for extension type_name
-	79,  // [79:79] is the sub-list for extension extendee
-	0,   // [0:79] is the sub-list for field type_name
+	61,  // 39: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
+	70,  // 40: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
+	60,  // 41: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
+	130, // 42: holdfast.v1.VolumeInfo.encryption:type_name -> holdfast.v1.VolumeEncryption
+	59,  // 43: holdfast.v1.VolumeInfo.zones:type_name -> holdfast.v1.VolumeZones
+	131, // 44: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
+	132, // 45: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
+	131, // 46: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
+	132, // 47: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	58,  // 48: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	58,  // 49: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	69,  // 50: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	128, // 51: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	132, // 52: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	133, // 53: holdfast.v1.CreateVolumeRequest.encryption:type_name -> holdfast.v1.NewEncryption
+	69,  // 54: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
+	69,  // 55: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
+	58,  // 56: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	74,  // 57: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
+	131, // 58: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
+	131, // 59: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
+	74,  // 60: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
+	58,  // 61: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 62: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 63: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	129, // 64: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	132, // 65: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	132, // 66: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	58,  // 67: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 68: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 69: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 70: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	54,  // 71: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	69,  // 72: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	63,  // 73: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	109, // 74: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	109, // 75: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	58,  // 76: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	131, // 77: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	132, // 78: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	116, // 79: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	8,   // 80: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	11,  // 81: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	13,  // 82: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	15,  // 83: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	6,   // 84: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	2,   // 85: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
+	4,   // 86: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
+	18,  // 87: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	20,  // 88: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	27,  // 89: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	29,  // 90: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	31,  // 91: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	33,  // 92: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	35,  // 93: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	37,  // 94: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	39,  // 95: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	41,  // 96: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	43,  // 97: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	45,  // 98: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	47,  // 99: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	49,  // 100: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	55,  // 101: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	64,  // 102: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	66,  // 103: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	68,  // 104: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	72,  // 105: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	75,  // 106: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
+	77,  // 107: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
+	79,  // 108: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
+	81,  // 109: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	83,  // 110: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	85,  // 111: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	87,  // 112: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	89,  // 113: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	91,  // 114: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	93,  // 115: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	95,  // 116: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	99,  // 117: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	97,  // 118: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	101, // 119: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	103, // 120: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	105, // 121: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	107, // 122: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	110, // 123: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	112, // 124: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	114, // 125: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	117, // 126: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	119, // 127: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	120, // 128: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	9,   // 129: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	12,  // 130: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	14,  // 131: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	16,  // 132: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	7,   // 133: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	3,   // 134: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
+	5,   // 135: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
+	19,  // 136: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	21,  // 137: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	28,  // 138: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	30,  // 139: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	32,  // 140: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	34,  // 141: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	36,  // 142: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	38,  // 143: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	40,  // 144: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	42,  // 145: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	44,  // 146: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	46,  // 147: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	48,  // 148: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	50,  // 149: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	56,  // 150: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	65,  // 151: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	67,  // 152: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	71,  // 153: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	73,  // 154: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	76,  // 155: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
+	78,  // 156: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
+	80,  // 157: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
+	82,  // 158: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	84,  // 159: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	86,  // 160: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	88,  // 161: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	90,  // 162: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	92,  // 163: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	94,  // 164: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	96,  // 165: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	100, // 166: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	98,  // 167: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	102, // 168: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	104, // 169: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	106, // 170: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	108, // 171: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	111, // 172: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	113, // 173: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	115, // 174: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	118, // 175: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	118, // 176: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	121, // 177: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	129, // [129:178] is the sub-list for method output_type
+	80,  // [80:129] is the sub-list for method input_type
+	80,  // [80:80] is the sub-list for extension type_name
+	80,  // [80:80] is the sub-list for extension extendee
+	0,   // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -8652,15 +8722,15 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	file_api_holdfast_v1_volumes_proto_msgTypes[41].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[43].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[56].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[84].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[117].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[85].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[118].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_volumes_proto_rawDesc), len(file_api_holdfast_v1_volumes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   127,
+			NumMessages:   128,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

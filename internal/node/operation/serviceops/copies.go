@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/named"
 	"github.com/holdfast-ha/holdfast/internal/base/states"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/node/operation"
 	"github.com/holdfast-ha/holdfast/internal/node/operation/volumeops"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
@@ -46,12 +47,18 @@ func (c *change) compareCopies(m mirror, pool holdings, q *v1.ChangeServiceReque
 	if pool.isPooled() { // also for a node that may run it already
 		holders = without(slices.Concat(holders, slices.DeleteFunc(slices.Clone(q.GetAddNodes()), lacksPool)))
 	}
+	zones := state.ZonesOf(c.cfg.GetNodes())
 	if wanted := int(q.GetCopies()); wanted > len(c.nodes()) {
 		return failure.Conflict("%d copies need as many nodes, and %s has %d", wanted, c.name, len(c.nodes()))
 	} else if wanted > 0 {
-		holders = without(slices.Concat(holders, slices.DeleteFunc(c.nodes(), lacksPool), c.nodes()))[:wanted]
+		holders = zones.Spread(nil, holders)
+		holders = zones.Spread(holders, without(slices.DeleteFunc(c.nodes(), lacksPool), holders...))
+		holders = without(slices.Concat(holders, c.nodes()))[:wanted]
 	}
 	c.AddCopies, c.RemoveCopies = without(holders, m.holders()...), without(m.holders(), holders...)
+	if warning := zones.CopiesWarning(holders); warning != "" && len(c.AddCopies)+len(c.RemoveCopies) > 0 {
+		c.plan.Note("Afterwards %s.", warning)
+	}
 	isIncomplete := func(node string) bool { return !m.data.GetCopies()[node] && !slices.Contains(c.AddCopies, node) }
 	if len(c.RemoveCopies) > 0 && len(slices.DeleteFunc(holders, isIncomplete)) < leastCopies {
 		return failure.Conflict("%s would be left without two complete copies of its data", c.name).

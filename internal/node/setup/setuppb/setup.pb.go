@@ -232,7 +232,9 @@ type Point struct {
 	ArbiterTokenFile string                 `protobuf:"bytes,2,opt,name=arbiter_token_file,json=arbiter-token-file,proto3" json:"arbiter_token_file,omitempty"`
 	LockDisk         string                 `protobuf:"bytes,3,opt,name=lock_disk,json=lock-disk,proto3" json:"lock_disk,omitempty"`
 	// Where the disk has another path: by node.
-	Paths         map[string]string `protobuf:"bytes,4,rep,name=paths,proto3" json:"paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Paths map[string]string `protobuf:"bytes,4,rep,name=paths,proto3" json:"paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Its zone.
+	Site          string `protobuf:"bytes,5,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +295,13 @@ func (x *Point) GetPaths() map[string]string {
 		return x.Paths
 	}
 	return nil
+}
+
+func (x *Point) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
 }
 
 type User struct {
@@ -381,12 +390,13 @@ const file_internal_node_setup_setuppb_setup_proto_rawDesc = "" +
 	"\x04Join\x12\x1e\n" +
 	"\n" +
 	"token_file\x18\x01 \x01(\tR\n" +
-	"token-file\"\xde\x01\n" +
+	"token-file\"\xf2\x01\n" +
 	"\x05Point\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x12arbiter_token_file\x18\x02 \x01(\tR\x12arbiter-token-file\x12\x1c\n" +
 	"\tlock_disk\x18\x03 \x01(\tR\tlock-disk\x129\n" +
-	"\x05paths\x18\x04 \x03(\v2#.holdfast.setup.v1.Point.PathsEntryR\x05paths\x1a8\n" +
+	"\x05paths\x18\x04 \x03(\v2#.holdfast.setup.v1.Point.PathsEntryR\x05paths\x12\x12\n" +
+	"\x04site\x18\x05 \x01(\tR\x04site\x1a8\n" +
 	"\n" +
 	"PathsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
