@@ -30,6 +30,9 @@ type ClusterOptions struct {
 	Skip []string
 }
 
+// arbiterLimit is how long the nodes may take to use an arbiter again.
+const arbiterLimit = 2 * time.Minute
+
 // A fleet runs holdfast upgrade on the machines of a cluster.
 type fleet interface {
 	report(ctx context.Context, m upgrade.Machine) (upgrade.Report, error)
@@ -37,8 +40,11 @@ type fleet interface {
 	upgrade(ctx context.Context, m upgrade.Machine, out io.Writer, flags ...string) error
 }
 
-// errCutOff says that the command has lost sight of a machine, whose own upgrade goes on.
-var errCutOff = errors.New("the connection has ended")
+// The command has lost sight of a machine, whose own upgrade goes on.
+var (
+	errCutOff      = errors.New("the connection has ended")
+	errInterrupted = errors.New("this command was interrupted")
+)
 
 // clusterRun gives each machine its turn. It keeps no record of its own: the machines' reports tell what is left.
 type clusterRun struct {
@@ -53,7 +59,7 @@ func RunAll(ctx context.Context, s admin.Session, o ClusterOptions) error {
 	if err := o.check(); err != nil {
 		return err
 	}
-	own, err := Report(ctx, o.Version)
+	own, err := Report(ctx, s.Cluster, o.Version)
 	if err != nil {
 		return err
 	}
@@ -72,25 +78,34 @@ func RunAll(ctx context.Context, s admin.Session, o ClusterOptions) error {
 func (c *clusterRun) say(format string, args ...any) { fmt.Fprintf(c.Out, format+"\n", args...) }
 
 func (c *clusterRun) steps(ctx context.Context) error {
+	if c.own.Busy {
+		return failure.Conflict("an upgrade runs on this machine").Then("wait for it, and repeat this command")
+	}
 	// While this node is down, nobody can say which machines there are.
-	if c.own.Unfinished && !c.own.NodeRuns && !c.own.Busy && !c.Check && !slices.Contains(c.Skip, c.own.Node) {
+	if c.own.Unfinished && !c.Check && !slices.Contains(c.Skip, c.own.Node) {
 		if err := c.turn(ctx, upgrade.Machine{Name: c.own.Node}); err != nil {
 			return stopped(c.own.Node, err, nil)
 		}
 	}
-	machines, err := c.survey(ctx)
+	machines, why, err := c.survey(ctx)
+	if err == nil && !c.Check && slices.ContainsFunc(machines, upgrade.Machine.Interrupted) {
+		if err := c.finishInterrupted(ctx, machines); err != nil {
+			return err
+		}
+		machines, why, err = c.survey(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	if why := c.objections(ctx, machines); len(why) > 0 {
-		return notBegun(why)
+	if len(why) > 0 {
+		return refused(why)
 	}
 	turns := upgrade.Order(machines)
 	if len(turns) > 0 {
 		c.say("to upgrade to %s, in this order: %s", c.Version, strings.Join(names(turns), ", "))
-	}
-	if why := c.checkTurns(ctx, turns); len(why) > 0 {
-		return notBegun(why)
+		if why := c.checkTurns(ctx, turns); len(why) > 0 {
+			return refused(why)
+		}
 	}
 	if c.Check && len(turns) > 0 {
 		c.say("the upgrade can begin; nothing was changed")
@@ -101,7 +116,25 @@ func (c *clusterRun) steps(ctx context.Context) error {
 			return stopped(m.Name, err, turns[i+1:])
 		}
 	}
-	return c.conclude(ctx, len(turns))
+	if len(turns) == 0 {
+		c.say("%s; there was nothing more to do", c.summary(machines))
+		return nil
+	}
+	return c.conclude(ctx)
+}
+
+// finishInterrupted gives those machines their turns that an earlier run has left half-way. Until they are back, the
+// cluster is degraded, and all checks would refuse.
+func (c *clusterRun) finishInterrupted(ctx context.Context, machines []upgrade.Machine) error {
+	turns := upgrade.Order(machines)
+	for i, m := range turns {
+		if m.Interrupted() && m.Objection(c.own) == "" {
+			if err := c.turn(ctx, m); err != nil {
+				return stopped(m.Name, err, turns[i+1:])
+			}
+		}
+	}
+	return nil
 }
 
 func names(machines []upgrade.Machine) (all []string) {
@@ -111,27 +144,49 @@ func names(machines []upgrade.Machine) (all []string) {
 	return all
 }
 
-func notBegun(why []string) error {
-	return &failure.Error{Code: errcode.Conflict, Faults: why, Message: "the upgrade can't begin; nothing was changed",
-		Next: "repair that, and repeat this command"}
+func refused(why []string) error {
+	return &failure.Error{Code: errcode.Conflict, Faults: why,
+		Message: "the upgrade can't go on; no further machine was changed",
+		Next:    "repair that, and repeat this command"}
 }
 
 // stopped is the failure of a machine's turn.
 func stopped(machine string, cause error, untouched []upgrade.Machine) error {
-	f := &failure.Error{Code: errcode.Failed, Message: fmt.Sprintf("the upgrade has stopped at %s: %v", machine, cause),
-		Next: "repair that and repeat this command, or run holdfast upgrade --back on the nodes that are upgraded"}
-	if errors.Is(cause, errCutOff) || errors.Is(cause, context.Canceled) {
+	f := &failure.Error{Code: errcode.Failed, Next: "follow the advice of " + machine + ", and repeat this command"}
+	if errors.Is(cause, context.Canceled) {
+		cause = errInterrupted
+	}
+	if errors.Is(cause, errCutOff) || errors.Is(cause, errInterrupted) {
 		f.Code = errcode.Unknown
 		f.Next = machine + " may still go on with its own upgrade; repeat this command"
 	}
+	f.Message = fmt.Sprintf("the upgrade has stopped at %s: %v", machine, cause)
 	if len(untouched) > 0 {
 		f.Message += "; not begun: " + strings.Join(names(untouched), ", ")
 	}
 	return f
 }
 
-// survey asks the cluster for its machines, and leaves out those to skip.
-func (c *clusterRun) survey(ctx context.Context) ([]upgrade.Machine, error) {
+// survey asks each machine for its report, and lists the objections to them.
+func (c *clusterRun) survey(ctx context.Context) (machines []upgrade.Machine, why []string, err error) {
+	if machines, err = c.machines(ctx); err != nil {
+		return nil, nil, err
+	}
+	defer c.End()
+	for i := range machines {
+		m := &machines[i]
+		c.Show("asking " + m.Name)
+		if m.Report, err = c.fleet.report(ctx, *m); err != nil {
+			why = append(why, fmt.Sprintf("%s: %v", m.Name, err))
+		} else if objection := m.Objection(c.own); objection != "" {
+			why = append(why, objection)
+		}
+	}
+	return machines, why, ctx.Err()
+}
+
+// machines are those of the cluster, without those to skip.
+func (c *clusterRun) machines(ctx context.Context) ([]upgrade.Machine, error) {
 	status, err := operation.Ask[v1.StatusResponse](ctx, c.Cluster, &v1.StatusRequest{})
 	if err != nil {
 		return nil, err
@@ -140,7 +195,11 @@ func (c *clusterRun) survey(ctx context.Context) ([]upgrade.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	machines := upgrade.Machines(status, quorum)
+	signals, err := operation.Ask[v1.ListSignalsResponse](ctx, c.Cluster, &v1.ListSignalsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	machines := upgrade.Machines(status, quorum, turnHolders(signals))
 	known := names(machines)
 	for _, name := range slices.Concat(c.Skip, slices.Sorted(maps.Keys(c.Hosts))) {
 		if !slices.Contains(known, name) {
@@ -154,29 +213,11 @@ func (c *clusterRun) survey(ctx context.Context) ([]upgrade.Machine, error) {
 	return machines, nil
 }
 
-// objections fetches the report of each machine, and judges it.
-func (c *clusterRun) objections(ctx context.Context, machines []upgrade.Machine) (why []string) {
-	defer c.End()
-	for i := range machines {
-		m := &machines[i]
-		c.Show("asking " + m.Name)
-		var err error
-		if m.Report, err = c.fleet.report(ctx, *m); err != nil {
-			why = append(why, fmt.Sprintf("%s: %v", m.Name, err))
-		} else if objection := m.Objection(c.own); objection != "" {
-			why = append(why, objection)
-		}
-	}
-	return why
-}
-
-// checkTurns lets each machine check its own upgrade, so that a known obstacle does not leave the versions mixed.
+// checkTurns looks for all that would stop the upgrade half-way, and leave the versions mixed.
 func (c *clusterRun) checkTurns(ctx context.Context, turns []upgrade.Machine) (why []string) {
 	switch {
-	case len(turns) == 0:
-		return nil
-	case turns[0].Report.Unfinished:
-		turns = turns[:1] // the others would refuse until it is back
+	case turns[0].Interrupted():
+		return []string{"the upgrade of " + turns[0].Name + " is unfinished; a run without --check finishes it first"}
 	case turns[0].IsArbiter(): // no node will judge the cluster
 		if err := c.awaitHealth(ctx, settleLimit); err != nil {
 			return []string{err.Error()}
@@ -191,7 +232,23 @@ func (c *clusterRun) checkTurns(ctx context.Context, turns []upgrade.Machine) (w
 			return strings.Split(fmt.Sprintf("%s%s: %v", &said, m.Name, err), "\n")
 		}
 	}
-	return nil
+	if c.InPlace || turns[0].IsArbiter() {
+		return nil
+	}
+	return c.rehearse(ctx, turns)
+}
+
+func (c *clusterRun) rehearse(ctx context.Context, turns []upgrade.Machine) (why []string) {
+	status, err := operation.Ask[v1.StatusResponse](ctx, c.Cluster, &v1.StatusRequest{})
+	if err != nil {
+		return []string{err.Error()}
+	}
+	steps := upgrade.Cluster{Status: status}.Rehearsal(turns)
+	rehearsal, err := operation.Ask[v1.SimulateResponse](ctx, c.Cluster, steps)
+	if err != nil {
+		return []string{"can't simulate the upgrade: " + err.Error()}
+	}
+	return upgrade.Outages(rehearsal)
 }
 
 // flags that each machine gets.
@@ -205,7 +262,7 @@ func (c *clusterRun) flags() []string {
 
 // turn upgrades one machine. A node judges the cluster itself. An arbiter can't, so this does it for the arbiter.
 func (c *clusterRun) turn(ctx context.Context, m upgrade.Machine) error {
-	if m.IsArbiter() {
+	if m.IsArbiter() && !m.Interrupted() {
 		if err := c.awaitHealth(ctx, settleLimit); err != nil {
 			return err
 		}
@@ -214,7 +271,7 @@ func (c *clusterRun) turn(ctx context.Context, m upgrade.Machine) error {
 		return err
 	}
 	if m.IsArbiter() {
-		return c.awaitHealth(ctx, c.Timeout)
+		return c.awaitHealth(ctx, arbiterLimit)
 	}
 	return nil
 }
@@ -225,33 +282,33 @@ func (c *clusterRun) awaitHealth(ctx context.Context, limit time.Duration) error
 		if err != nil {
 			return []string{err.Error()}
 		}
-		return upgrade.Cluster{Status: status}.Unwell()
+		return append(upgrade.Cluster{Status: status}.Unwell(), tryArbiters(ctx, c.Cluster)...)
 	})
 }
 
 // conclude asks all machines again: a node may have joined, or got yet another package, while the others had their
 // turns.
-func (c *clusterRun) conclude(ctx context.Context, turns int) error {
-	machines, err := c.survey(ctx)
+func (c *clusterRun) conclude(ctx context.Context) error {
+	machines, why, err := c.survey(ctx)
 	if err != nil {
 		return err
 	}
-	why := c.objections(ctx, machines)
 	for _, m := range upgrade.Order(machines) {
 		why = append(why, m.Name+" still needs an upgrade")
 	}
 	if len(why) > 0 {
-		return &failure.Error{Code: errcode.Failed, Faults: why, Message: "not all machines are upgraded",
-			Next: "repeat this command"}
+		return &failure.Error{Code: errcode.Failed, Faults: why, Message: "the last check of the machines has failed",
+			Next: "repair that, and repeat this command"}
 	}
+	c.say("%s", c.summary(machines))
+	return nil
+}
+
+func (c *clusterRun) summary(machines []upgrade.Machine) string {
 	text := fmt.Sprintf("%s %s %s", human.List(names(machines)), human.Either(len(machines) == 1, "runs", "run"),
 		c.Version)
 	if len(c.Skip) > 0 {
 		text += "; skipped: " + strings.Join(c.Skip, ", ")
 	}
-	if turns == 0 {
-		text += "; there was nothing more to do"
-	}
-	c.say("%s", text)
-	return nil
+	return text
 }

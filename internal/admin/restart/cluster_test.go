@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/node/upgrade"
 )
@@ -26,7 +27,10 @@ type room struct {
 	reports map[string]*upgrade.Report
 	// trouble is what the next turn of a machine ends with, and refuses what its check does.
 	trouble, refuses map[string]error
-	sick             bool
+	// The status is not healthy, the arbiter does not answer, or a group can't leave the last node.
+	sick, cutOff, stuck bool
+	// holdsTurn is the node whose signal is up.
+	holdsTurn string
 	// turns lists the machines in the order in which they began.
 	turns []string
 	// afterTurn is called when one has succeeded.
@@ -57,6 +61,14 @@ func (r *room) ask(_ context.Context, _, answer proto.Message) error {
 		if r.sick {
 			m.Health, m.Verdict = v1.Health_HEALTH_DEGRADED, "degraded"
 		}
+	case *v1.TryPointResponse:
+		m.Problem = human.Either(r.cutOff, "no answer", "")
+	case *v1.ListSignalsResponse:
+		up := &v1.SignalOnNode{Node: r.holdsTurn, State: v1.SignalState_SIGNAL_STATE_UP}
+		m.Signals = []*v1.SignalInfo{{Name: upgradeSignal, Nodes: []*v1.SignalOnNode{up}}}
+	case *v1.SimulateResponse:
+		move := &v1.SimulatedGroup{Group: "db", Before: "n1", After: human.Either(r.stuck, "", "n2")}
+		m.Steps = []*v1.SimulatedStep{{Step: "n1 stops", Moves: []*v1.SimulatedGroup{move}}}
 	case *v1.ShowQuorumResponse:
 		server := &v1.ArbiterPoint{Address: "[fd00::9]:7947", Instance: "instance"}
 		arbiter := &v1.CoordinationPoint_Arbiter{Arbiter: server}
@@ -81,10 +93,14 @@ func (r *room) upgrade(_ context.Context, m upgrade.Machine, _ io.Writer, flags 
 	r.turns = append(r.turns, m.Name)
 	report, err := r.reports[m.Name], r.trouble[m.Name]
 	delete(r.trouble, m.Name)
-	if !m.IsArbiter() {
-		report.Unfinished, report.NodeRuns = err != nil, err == nil
+	report.Unfinished = err != nil
+	if m.IsArbiter() {
+		report.Arbiter = human.Either(err == nil, "instance", "")
+	} else {
+		report.NodeRuns = err == nil
 	}
 	if err == nil {
+		r.holdsTurn = ""
 		report.Outdated = nil
 		r.afterTurn(m.Name)
 	}
@@ -151,6 +167,20 @@ func TestWholeCluster(t *testing.T) {
 		{"the cluster does not get its arbiter back", func(r *room, _ *ClusterOptions) {
 			r.afterTurn = func(name string) { r.sick = name == "arb1" }
 		}, "n2 n3 n1 arb1", "degraded", true},
+		{"the status has not yet noticed that", func(r *room, _ *ClusterOptions) {
+			r.afterTurn = func(name string) { r.cutOff = name == "arb1" }
+		}, "n2 n3 n1 arb1", "can't use the point arb1: no answer", true},
+		{"another node has lost the arbiter", func(r *room, _ *ClusterOptions) {
+			r.reports["n3"].Trouble = []string{"can't use it"}
+		}, "", "n3 can't use it", true},
+		{"a later turn would stop a group", func(r *room, _ *ClusterOptions) { r.stuck = true },
+			"", "group db would stop when n1 stops", true},
+		{"a reboot has upgraded a node in its turn", func(r *room, _ *ClusterOptions) {
+			r.reports["n3"].Outdated, r.holdsTurn = nil, "n3"
+		}, "n3 n2 n1 arb1", "run 2", false},
+		{"this node is in its turn", func(r *room, _ *ClusterOptions) {
+			r.reports["n1"].Busy, r.reports["n1"].NodeRuns = true, false
+		}, "", "an upgrade runs on this machine", true},
 		{"a package is installed meanwhile", func(r *room, _ *ClusterOptions) {
 			r.afterTurn = func(string) { r.reports["n2"].Outdated = []string{"guard"} }
 		}, "n2 n3 n1 arb1", "n2 still needs an upgrade", true},

@@ -107,9 +107,9 @@ func (s *shells) report(ctx context.Context, m upgrade.Machine) (r upgrade.Repor
 		return r, fmt.Errorf("%w: %s", err, said)
 	}
 	// The files that a shell reads at its start may print something first.
-	lines := bytes.Split(bytes.TrimSpace(out), []byte("\n"))
-	if err := json.Unmarshal(lines[len(lines)-1], &r); err != nil || r.Version == "" {
-		return r, errors.New("its answer is not that of holdfast upgrade: check --ssh and --host")
+	start := max(0, bytes.Index(out, []byte(`{"version":`)))
+	if err := json.NewDecoder(bytes.NewReader(out[start:])).Decode(&r); err != nil || r.Version == "" {
+		return r, fmt.Errorf("its answer %.80q is not that of holdfast upgrade: check --ssh and --host", out)
 	}
 	return r, nil
 }

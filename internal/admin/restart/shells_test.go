@@ -35,8 +35,8 @@ func shellsWith(t *testing.T, holdfast string) *shells {
 
 func TestReportOfAnotherMachine(t *testing.T) {
 	const golden = `{"version":"2","node":"n2","cluster":"c","nodeRuns":true,"outdated":["iod"],"busy":true,"later":1}`
-	r, err := shellsWith(t, "echo Welcome; echo '"+golden+"'").report(t.Context(), n2)
-	if err != nil || r.Version != "2" || r.Node != "n2" || r.Cluster != "c" || !r.NodeRuns || !r.Busy || r.Done() {
+	r, err := shellsWith(t, "printf Welcome; echo '"+golden+"'").report(t.Context(), n2)
+	if err != nil || r.Version != "2" || r.Node != "n2" || r.Cluster != "c" || !r.NodeRuns || !r.Busy {
 		t.Errorf("%+v, %v", r, err)
 	}
 	for script, want := range map[string]string{

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
+	"github.com/holdfast-ha/holdfast/internal/base/named"
 	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/operation"
@@ -102,7 +103,10 @@ func outliveTerminal() { signal.Ignore(unix.SIGHUP, unix.SIGPIPE) }
 
 func (u *upgradeRun) steps(ctx context.Context) error {
 	old := u.outdated(allDaemons...)
-	if len(old) == 0 && u.record.Unfinished == nil && !u.Back {
+	if len(old) == 0 && !u.record.Interrupted() && !u.Back {
+		if daemonProcess("guard") != 0 {
+			u.endTurn(ctx) // a reboot in the middle of a turn has upgraded the node, and has left its signal
+		}
 		u.say("no daemon in the default directories runs an older program; there is nothing to do")
 		return nil
 	}
@@ -306,17 +310,23 @@ func (u *upgradeRun) takeTurn(ctx context.Context) error {
 	}
 	m, err := operation.Ask[v1.ListSignalsResponse](ctx, u.Cluster, &v1.ListSignalsRequest{})
 	u.node = m.GetSource().GetNode()
-	for _, s := range m.GetSignals() {
-		for _, n := range s.GetNodes() {
-			other := n.GetNode() != u.node
-			if s.GetName() == upgradeSignal && other && n.GetState() == v1.SignalState_SIGNAL_STATE_UP {
-				return &failure.Error{Code: errcode.Conflict,
-					Message: n.GetNode() + " is being upgraded; nothing was changed",
-					Next:    "wait for it; if that upgrade was given up, run: holdfast signal clear " + upgradeSignal}
-			}
+	for _, node := range turnHolders(m) {
+		if node != u.node {
+			return &failure.Error{Code: errcode.Conflict, Message: node + " is being upgraded; nothing was changed",
+				Next: "wait for it; if that upgrade was given up, run: holdfast signal clear " + upgradeSignal}
 		}
 	}
 	return err
+}
+
+// turnHolders are the nodes whose signal is up.
+func turnHolders(m *v1.ListSignalsResponse) (nodes []string) {
+	for _, n := range named.Find(m.GetSignals(), upgradeSignal).GetNodes() {
+		if n.GetState() == v1.SignalState_SIGNAL_STATE_UP {
+			nodes = append(nodes, n.GetNode())
+		}
+	}
+	return nodes
 }
 
 // endTurn clears this node's signal. If that fails, the signal expires, and the next node says how to clear it.
@@ -371,11 +381,8 @@ func (u *upgradeRun) replace(ctx context.Context, leaves, stranded bool) error {
 	if err := u.restartVolumes(ctx); err != nil {
 		return err
 	}
-	if len(u.outdated("arbiter")) > 0 {
-		u.say("restarting the arbiter")
-		if err := systemctl.Run(ctx, "restart", systemctl.Arbiter); err != nil {
-			return err
-		}
+	if err := u.restartArbiter(ctx); err != nil {
+		return err
 	}
 	if u.record.Unfinished != nil {
 		if err := u.rejoin(ctx); err != nil {
@@ -462,6 +469,23 @@ func (u *upgradeRun) restartVolumes(ctx context.Context) error {
 		}
 		return why
 	})
+}
+
+// restartArbiter returns when it answers, since its unit waits for that.
+func (u *upgradeRun) restartArbiter(ctx context.Context) error {
+	if len(u.outdated("arbiter")) == 0 && !u.record.ArbiterDown {
+		return nil
+	}
+	u.say("restarting the arbiter")
+	u.record.ArbiterDown = true
+	if err := u.record.Save(); err != nil {
+		return err
+	}
+	if err := systemctl.Run(ctx, "restart", systemctl.Arbiter); err != nil {
+		return err
+	}
+	u.record.ArbiterDown = false
+	return u.record.Save()
 }
 
 func (u *upgradeRun) rejoin(ctx context.Context) error {

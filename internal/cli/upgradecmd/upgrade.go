@@ -40,9 +40,6 @@ first that fails. It logs in by SSH, as root or as a user whom sudo allows.`,
 			if err := o.check(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			if o.report {
-				return report(cmd.Context(), a)
-			}
 			return run(cmd.Context(), a, o)
 		},
 	}
@@ -73,8 +70,8 @@ func (o flags) check(given func(flag string) bool) error {
 	return nil
 }
 
-func report(ctx context.Context, a *kit.App) error {
-	r, err := restart.Report(ctx, kit.Version())
+func report(ctx context.Context, a *kit.App, c *kit.Client) error {
+	r, err := restart.Report(ctx, c.Ask, kit.Version())
 	if err != nil {
 		return err
 	}
@@ -88,6 +85,9 @@ func run(ctx context.Context, a *kit.App, o flags) error {
 	}
 	if c.Address != kit.DefaultAPI || a.Remote() {
 		return kit.Usage("an upgrade acts on this machine: run it on the node, without --api and HOLDFAST_API")
+	}
+	if o.report {
+		return report(ctx, a, c)
 	}
 	if o.all {
 		return restart.RunAll(ctx, a.Session(c, nil), o.ClusterOptions)

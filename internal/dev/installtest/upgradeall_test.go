@@ -6,9 +6,18 @@ import "testing"
 
 var debian12WithSSH = newSystem("bookworm", "15", basePackages+",openssh-server,openssh-client,sudo")
 
-// The last release knows nothing of the command that upgrades it.
+// silence is a rule that drops the answers of an arbiter.
+const silence = "sport 7947 blackhole"
+
+// These releases know nothing of the command that upgrades them.
 func TestUpgradeAll(t *testing.T) {
-	old := program(t, thirdRelease)
+	for _, commit := range []string{thirdRelease, firstRelease} {
+		t.Run(commit, func(t *testing.T) { upgradeAllFrom(t, commit) })
+	}
+}
+
+func upgradeAllFrom(t *testing.T, commit string) {
+	old := program(t, commit)
 	s := newSite(t, debian12WithSSH)
 	s.setUpByHand(old)
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
@@ -22,12 +31,15 @@ func TestUpgradeAll(t *testing.T) {
 	s.n1.refuses("holdfast upgrade --all", "…n2: it has an older package…")
 	s.follow("upgrade.md", "If you wrote the units yourself")
 	s.n1.refuses("holdfast upgrade --all --host n2=n3", "…the machine that answers for n2 is not that node…")
-	s.n1.run("holdfast upgrade --all --check", "the upgrade can begin; nothing was changed")
+	s.n3.run("ip rule add " + silence)
+	s.n1.refuses("holdfast upgrade --all", "…n2 can't use the point arb1…")
+	s.n3.run("ip rule delete " + silence)
+	s.n1.await("holdfast upgrade --all --check", "the upgrade can begin; nothing was changed")
 	s.n1.allRun("/root/old", 5)
 	s.n2.allRun("/root/old", 5)
 
 	t.Log("a node that does not come back stops the upgrade")
-	s.n2.failsToStart()
+	s.n2.failsToStart("holdfast")
 	s.n1.refuses("holdfast upgrade --all", "…the upgrade has stopped at n2: …; not begun: n1, arb1…")
 	s.n1.allRun("/root/old", 5)
 	s.n3.allRun("/root/old", 1)
@@ -35,14 +47,22 @@ func TestUpgradeAll(t *testing.T) {
 
 	t.Log("so does the node on which the command runs")
 	s.n2.run("touch repaired")
-	s.n1.failsToStart()
+	s.n1.failsToStart("holdfast")
 	s.n1.refuses("holdfast upgrade --all --ssh 'ssh -l admin'", "n2: all daemons of this machine run …",
 		"…the upgrade has stopped at n1: …; not begun: arb1…")
 	s.n3.allRun("/root/old", 1)
 	load.goesOn()
-	s.n1.run("touch repaired; holdfast upgrade --all", "n1, n2 and arb1 run …")
+
+	t.Log("and so does the arbiter")
+	s.n3.failsToStart("holdfast-arbiter")
+	s.n1.refuses("touch repaired; holdfast upgrade --all", "…the upgrade has stopped at arb1…")
+	s.n3.run("touch repaired")
+	s.n1.run("holdfast upgrade --all", "arb1: restarting the arbiter", "n1, n2 and arb1 run …")
 	s.allRunThePackage()
-	s.n1.run("holdfast upgrade --all", "…there was nothing more to do")
+
+	t.Log("a signal that a reboot has left is cleared")
+	s.n2.run("holdfast signal set holdfast-upgrade up")
+	s.n1.run("holdfast upgrade --all; ! holdfast signal list | grep -w up", "…there was nothing more to do")
 
 	t.Log("the manual's example, from this release to itself")
 	s.n1.await("holdfast group switch database --to n1")
@@ -66,9 +86,9 @@ func (s *site) allowLogins() {
 		mkdir -p .ssh ~admin/.ssh; echo '` + key + `' | tee .ssh/authorized_keys ~admin/.ssh/authorized_keys`)
 }
 
-// failsToStart keeps the node from starting until root has a file "repaired".
-func (m *machine) failsToStart() {
-	m.run(`cd /etc/systemd/system; mkdir -p holdfast.service.d
-		printf '[Unit]\nAssertPathExists=/root/repaired\n' >holdfast.service.d/broken.conf
+// failsToStart keeps a unit from starting until root has a file "repaired".
+func (m *machine) failsToStart(unit string) {
+	m.run(`dropIns=/etc/systemd/system/` + unit + `.service.d; mkdir -p $dropIns
+		printf '[Unit]\nAssertPathExists=/root/repaired\n' >$dropIns/broken.conf
 		systemctl daemon-reload`)
 }

@@ -23,13 +23,12 @@ type Report struct {
 	ArbiterClusters uint64 `json:"arbiterClusters,omitempty"`
 	// Outdated daemons run another program than the installed one.
 	Outdated []string `json:"outdated,omitempty"`
-	// Unfinished: an upgrade has stopped the node, and has not seen it come back. Busy: an upgrade runs now.
+	// Trouble names each arbiter that does not answer the node now.
+	Trouble []string `json:"trouble,omitempty"`
+	// Unfinished: an upgrade has stopped a daemon, and has not seen it come back. Busy: an upgrade runs now.
 	Unfinished bool `json:"unfinished,omitempty"`
 	Busy       bool `json:"busy,omitempty"`
 }
-
-// Done says that no upgrade has anything left to do there.
-func (r Report) Done() bool { return len(r.Outdated) == 0 && !r.Unfinished }
 
 // A Machine is a node or an arbiter of a cluster.
 type Machine struct {
@@ -40,16 +39,25 @@ type Machine struct {
 	Instance string
 	// Groups is the number of those that run there.
 	Groups int
-	Report Report
+	// HoldsTurn: its signal keeps other nodes from their upgrades.
+	HoldsTurn bool
+	Report    Report
 }
+
+// Interrupted says that its turn has begun, and has not ended.
+func (m Machine) Interrupted() bool { return m.Report.Unfinished || m.HoldsTurn }
+
+// Done says that no upgrade has anything left to do there.
+func (m Machine) Done() bool { return len(m.Report.Outdated) == 0 && !m.Interrupted() }
 
 // IsArbiter or a node.
 func (m Machine) IsArbiter() bool { return m.Instance != "" }
 
-// Machines of a cluster, still without their reports.
-func Machines(status *v1.StatusResponse, quorum *v1.ShowQuorumResponse) (all []Machine) {
+// Machines of a cluster, still without their reports. turns are the nodes whose signal is up.
+func Machines(status *v1.StatusResponse, quorum *v1.ShowQuorumResponse, turns []string) (all []Machine) {
 	for _, n := range status.GetNodes() {
 		m := Machine{Name: n.GetName(), Groups: len(n.GetGroups())}
+		m.HoldsTurn = slices.Contains(turns, m.Name)
 		if links := n.GetLinks(); len(links) > 0 {
 			m.Address = withoutPort(links[0].GetAddress())
 		}
@@ -77,8 +85,8 @@ func withoutPort(address string) string {
 func (m Machine) Objection(own Report) string {
 	r := m.Report
 	switch {
-	case m.IsArbiter() && r.Arbiter != m.Instance:
-		return fmt.Sprintf("arbiter %s does not run on the machine that answers: start it, or give its --host", m.Name)
+	case m.IsArbiter() && r.Arbiter != m.Instance && !r.Unfinished:
+		return fmt.Sprintf("the point %s does not run where it was asked: start it, or give its --host", m.Name)
 	case !m.IsArbiter() && (r.Node != m.Name || r.Cluster != own.Cluster):
 		return fmt.Sprintf("the machine that answers for %s is not that node of this cluster: give its --host", m.Name)
 	case r.Version != own.Version:
@@ -86,10 +94,14 @@ func (m Machine) Objection(own Report) string {
 			m.Name, r.Version, own.Version)
 	case r.Busy:
 		return fmt.Sprintf("an upgrade runs on %s: wait for it", m.Name)
-	case !m.IsArbiter() && !r.NodeRuns && !r.Unfinished:
+	case r.Unfinished: // its turn repairs the rest
+		return ""
+	case !m.IsArbiter() && !r.NodeRuns:
 		return fmt.Sprintf("node %s is stopped: run systemctl start holdfast there", m.Name)
-	case m.IsArbiter() && r.ArbiterClusters > 1 && !r.Done():
-		return fmt.Sprintf("arbiter %s also serves other clusters, which may depend on it now: add --skip %[1]s, "+
+	case !m.IsArbiter() && len(r.Trouble) > 0:
+		return m.Name + " " + strings.Join(r.Trouble, "; ")
+	case m.IsArbiter() && r.ArbiterClusters > 1 && !m.Done():
+		return fmt.Sprintf("the point %s also serves other clusters, which may depend on it now: add --skip %[1]s, "+
 			"and upgrade it when they all have their nodes", m.Name)
 	}
 	return ""
@@ -100,14 +112,14 @@ func (m Machine) Objection(own Report) string {
 func Order(machines []Machine) []Machine {
 	rank := func(m Machine) int {
 		switch {
-		case m.Report.Unfinished:
+		case m.Interrupted():
 			return 0
 		case m.IsArbiter():
 			return 2
 		}
 		return 1
 	}
-	turns := slices.DeleteFunc(slices.Clone(machines), func(m Machine) bool { return m.Report.Done() })
+	turns := slices.DeleteFunc(slices.Clone(machines), Machine.Done)
 	slices.SortFunc(turns, func(a, b Machine) int {
 		return cmp.Or(rank(a)-rank(b), a.Groups-b.Groups, strings.Compare(a.Name, b.Name))
 	})

@@ -27,6 +27,8 @@ type Record struct {
 	Level uint32 `json:"level,omitempty"`
 	// Unfinished is set from before the node stops until all is as before.
 	Unfinished *Before `json:"unfinished,omitempty"`
+	// ArbiterDown is set from before the arbiter stops until it answers again.
+	ArbiterDown bool `json:"arbiterDown,omitempty"`
 
 	dir string
 }
@@ -45,6 +47,9 @@ func Load(dir string) (*Record, error) {
 	}
 	return r, nil
 }
+
+// Interrupted says that an upgrade has stopped a daemon, and has not seen it come back.
+func (r *Record) Interrupted() bool { return r.Unfinished != nil || r.ArbiterDown }
 
 // Save the record durably.
 func (r *Record) Save() error {

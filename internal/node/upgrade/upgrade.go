@@ -5,7 +5,7 @@
 //	U2  an upgrade has ended only when all that ran before runs again, and mirrors are complete
 //	U3  no program is put back that the cluster would refuse
 //	U4  a whole cluster begins only if each machine is the one that is meant, and has the same version installed
-//	U5  an unfinished machine comes before all others, and an arbiter after all nodes
+//	U5  an interrupted machine comes before all others, and an arbiter after all nodes
 //
 // The caller owes it answers of the API; those of every release will do.
 package upgrade
