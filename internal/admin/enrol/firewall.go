@@ -32,6 +32,7 @@ func (s *setupRun) offerFirewall(ctx context.Context) error {
 	})
 	if err != nil {
 		fmt.Fprintf(s.Err, "  %-8sthe firewall can't be checked: %v\n", setup.Warning, err)
+		s.recordWarning("the firewall can't be checked: %v", err)
 	}
 	if len(commands) == 0 {
 		return nil
@@ -39,6 +40,11 @@ func (s *setupRun) offerFirewall(ctx context.Context) error {
 	fmt.Fprintln(s.Out, "firewalld keeps the other nodes out. These commands let them in:")
 	for _, command := range commands {
 		s.say("%s", command)
+	}
+	if s.OpenFirewall {
+		s.record("open the cluster's ports in firewalld")
+	} else {
+		s.recordWarning("firewalld keeps the other nodes out")
 	}
 	if yes, err := s.agreesToFirewall(ctx); !yes {
 		fmt.Fprintf(s.Err, "  %-8sthe cluster's ports stay closed; run those commands, or add --open-firewall\n",

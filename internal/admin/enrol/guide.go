@@ -125,6 +125,9 @@ func (s *setupRun) checkMachine(ctx context.Context) error {
 	s.Preflight(ctx, func(f setup.Finding) {
 		failed = failed || f.Level == setup.Failed
 		fmt.Fprintf(s.Err, "  %-8s%s\n", f.Level, f.Text)
+		if f.Level != setup.OK {
+			s.recordWarning("%s", f.Text)
+		}
 	})
 	if failed && s.Checks == "stop" && ctx.Err() == nil {
 		return &failure.Error{Code: errcode.Conflict,

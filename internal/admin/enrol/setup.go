@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/node/operation"
 	"github.com/holdfast-ha/holdfast/internal/node/setup"
+	"github.com/holdfast-ha/holdfast/internal/node/setup/setuppb"
 )
 
 // Options are the flags of holdfast setup.
@@ -91,6 +92,7 @@ type setupRun struct {
 	c *Node
 	// Steps begun, and changes made.
 	step, changes int
+	report        setuppb.Report
 }
 
 // errLater ends a run that leaves the rest to the next one.
@@ -169,6 +171,9 @@ type setupStep struct {
 	do   func(context.Context) error
 }
 
+// stepsOfOwnNode come first, and make this machine a member.
+const stepsOfOwnNode = 3
+
 func (s *setupRun) steps() []setupStep {
 	all := []setupStep{{"state directory", s.makeState}, {"daemon", s.startDaemon}, {"membership", s.awaitMember}}
 	if s.GetJoin() != nil {
@@ -218,14 +223,11 @@ func (s *setupRun) run(ctx context.Context) error {
 		fmt.Fprintf(s.Out, "%d/%d %s\n", i+1, len(all), step.name)
 		err := step.do(ctx)
 		if errors.Is(err, errLater) {
-			var left []string
-			for _, l := range all[i+1:] {
-				left = append(left, l.name)
-			}
-			if len(left) == 0 {
+			s.leaveFrom(i + 1)
+			if len(s.report.Left) == 0 {
 				return nil
 			}
-			_, err = fmt.Fprintf(s.Out, "left to the next run: %s\n", strings.Join(left, ", "))
+			_, err = fmt.Fprintf(s.Out, "left to the next run: %s\n", strings.Join(s.report.Left, ", "))
 			return err
 		}
 		if err != nil {

@@ -36,6 +36,7 @@ func (s *setupRun) makeState(ctx context.Context) error {
 		s.say("%s is there: %s of cluster %s", dir, s.Own.Node, s.Own.ClusterName)
 		return nil
 	case s.GetJoin() != nil:
+		s.recordState()
 		node, cluster, err := statedir.Join(ctx, s.JoinToken, dir)
 		if err != nil {
 			return statedir.JoinFailure(err)
@@ -49,6 +50,7 @@ func (s *setupRun) makeState(ctx context.Context) error {
 		}
 		return nil
 	}
+	s.recordState()
 	return s.makeCluster(dir)
 }
 
@@ -139,6 +141,7 @@ func (s *setupRun) startDaemon(ctx context.Context) error {
 		s.say("there is no unit %s for these directories; start it with: %s", unit, command)
 		return nil
 	}
+	s.record("start the node")
 	if err := systemctl.Run(ctx, "enable", "--now", unit); err != nil {
 		return &failure.Error{Code: errcode.Failed, Message: err.Error(), Next: "journalctl -u " + unit + " says more"}
 	}
@@ -214,6 +217,9 @@ func (s *setupRun) awaitOthers(ctx context.Context) error {
 		s.say("nothing needs them")
 		return nil
 	}
+	if s.OnlyCheck {
+		return nil
+	}
 	if s.NoWait {
 		m, err := s.status(ctx)
 		if err != nil {
@@ -247,6 +253,9 @@ func (s *setupRun) configure(ctx context.Context) error {
 	}
 	for _, n := range m.GetConfiguration().GetNodes() {
 		i := slices.IndexFunc(s.GetNodes(), func(r *v1.Node) bool { return r.GetName() == n.GetName() })
+		if i >= 0 && !named(want.GetNodes(), n.GetName()) {
+			s.recordDifferences(s.GetNodes()[i], n)
+		}
 		if i >= 0 && !slices.EqualFunc(n.GetLinks(), s.GetNodes()[i].GetLinks(),
 			func(a, b *v1.Link) bool { return proto.Equal(a, b) }) {
 			s.say("note: %s is configured with other links than the response file has; holdfast apply changes them",
@@ -271,6 +280,12 @@ func (s *setupRun) configure(ctx context.Context) error {
 		s.say("there is nothing to change")
 		return nil
 	}
+	for line := range strings.Lines(config.Render(d.GetChanges())) {
+		s.record("%s", strings.TrimRight(line, "\n"))
+	}
+	if s.OnlyCheck {
+		return nil
+	}
 	r, err := s.c.Config.Apply(limited,
 		&v1.ApplyRequest{Documents: want, BaseRevision: m.GetConfiguration().GetRevision()})
 	if err != nil {
@@ -292,6 +307,10 @@ func (s *setupRun) addUsers(ctx context.Context) error {
 		if i := slices.IndexFunc(m.GetUsers(), func(h *v1.User) bool { return h.GetName() == u.GetName() }); i >= 0 &&
 			covers(m.GetUsers()[i], u) {
 			s.say("%s is there", u.GetName())
+			continue
+		}
+		s.record("add the user %s", u.GetName())
+		if s.OnlyCheck {
 			continue
 		}
 		if err := operation.Tell(ctx, s.c.Ask, &v1.SetUserRequest{User: u, Add: true}); err != nil {
@@ -349,6 +368,10 @@ func (s *setupRun) makeTokens(ctx context.Context) error {
 			s.showToken(name, file)
 			continue
 		}
+		s.record("make a token for %s", name)
+		if s.OnlyCheck {
+			continue
+		}
 		r, err := operation.Ask[v1.InviteNodeResponse](ctx, s.c.Ask, &v1.InviteNodeRequest{Node: &v1.Node{Name: name}})
 		if err != nil {
 			return err
@@ -389,6 +412,12 @@ func (s *setupRun) addPoints(ctx context.Context) error {
 		func(p *v1.PointSpec) bool { return slices.Contains(have, p.GetName()) })
 	if len(add) == 0 {
 		s.say("they are there: %s", strings.Join(have, ", "))
+		return nil
+	}
+	for _, p := range add {
+		s.record("add the coordination point %s", p.GetName())
+	}
+	if s.OnlyCheck {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, s.Waiting())

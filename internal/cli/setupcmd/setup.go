@@ -33,12 +33,12 @@ The answers become a response file, ` + enrol.SavedResponse + `. With -r the
 command asks nothing, and can also apply a configuration and add users.
 
 It skips steps that are done: after an interruption, run the
-command again.`,
+command again. With -r, -o json says what has changed, or with --check what would.`,
 		Example: "  holdfast setup\n  holdfast setup --join -\n  holdfast setup --example > n1.yaml\n" +
 			"  holdfast setup -r n1.yaml --check\n  holdfast setup -r n1.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
-			case example && (o.ResponseFile != "" || o.TokenFile != "" || o.OnlyCheck):
+			case example && (o.ResponseFile != "" || o.TokenFile != "" || o.OnlyCheck || a.Output != "table"):
 				return kit.Usage("--example stands alone").Hint(cmd)
 			case example:
 				_, err := fmt.Fprint(a.Out, setup.Example)
@@ -47,10 +47,10 @@ command again.`,
 				return kit.Usage("give either --join or -r").Hint(cmd)
 			case !slices.Contains([]string{"", "stop", "warn", "skip"}, o.Checks):
 				return kit.Usage("--preflight %s: write stop, warn or skip", o.Checks)
+			case a.Output != "table":
+				return report(cmd, a, o)
 			}
-			dial := func(socket string) (*enrol.Node, error) { return dialNode(*a, socket) }
-			terminal := &enrol.Terminal{Session: a.Session(nil, nil), In: a.In, Interactive: a.Terminal, Dial: dial}
-			return enrol.Run(cmd.Context(), terminal, o)
+			return enrol.Run(cmd.Context(), terminal(*a), o)
 		},
 	}
 	f := c.Flags()
@@ -63,7 +63,26 @@ command again.`,
 	f.BoolVar(&o.NoWait, "no-wait", false, "do not wait for other nodes: leave what needs them to the next run")
 	f.BoolVar(&o.OpenFirewall, "open-firewall", false, "open the cluster's ports in firewalld without a question")
 	kit.Must(c.MarkFlagFilename("response", "yaml", "yml"))
-	return c
+	return a.WithOutput(c)
+}
+
+func terminal(a kit.App) *enrol.Terminal {
+	dial := func(socket string) (*enrol.Node, error) { return dialNode(a, socket) }
+	return &enrol.Terminal{Session: a.Session(nil, nil), In: a.In, Interactive: a.Terminal, Dial: dial}
+}
+
+// report prints one result for programs. What people read goes to standard error.
+func report(cmd *cobra.Command, a *kit.App, o enrol.Options) error {
+	if o.ResponseFile == "" {
+		return kit.Usage("-o %s needs a response file: add -r", a.Output).Hint(cmd)
+	}
+	forPeople := *a
+	forPeople.Out, forPeople.Output = a.Err, "table"
+	m, err := enrol.Report(cmd.Context(), terminal(forPeople), o)
+	if err != nil {
+		return err
+	}
+	return a.Show("setup/1", m, nil)
 }
 
 func dialNode(a kit.App, socket string) (*enrol.Node, error) {

@@ -29,6 +29,7 @@ func TestSetupExampleAndUsage(t *testing.T) {
 		"this is not a join token":                   {"--join", "-"},
 		"--join takes a file":                        {"--join", "holdfast-join-1.abc"},
 		"no such file":                               {"-r", "nowhere"},
+		"needs a response file":                      {"-o", "json"},
 		"stands alone":                               {"--example", "-r", "x"},
 		"standard input:1:8: nodes: is the number 7": {"-r", "-"},
 	} {

@@ -3,9 +3,11 @@
 package clusterd
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +50,23 @@ func setupNode(t *testing.T, args ...string) (out string, status int) {
 	status = cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &b, Err: &b},
 		append([]string{"setup"}, args...))
 	return b.String(), status
+}
+
+type setupResult struct {
+	Changed           bool
+	Changes, Warnings []string
+}
+
+// setupReport demands that standard output has one result and nothing else.
+func setupReport(t *testing.T, args ...string) (r setupResult) {
+	t.Helper()
+	var out, said strings.Builder
+	status := cli.Main(t.Context(), kit.Streams{In: strings.NewReader(""), Out: &out, Err: &said},
+		append([]string{"setup", "-o", "json"}, args...))
+	if err := json.Unmarshal([]byte(out.String()), &r); status != 0 || err != nil {
+		t.Fatalf("%v: status %d, %v:\n%s%s", args, status, err, &out, &said)
+	}
+	return r
 }
 
 // Two machines are set up by response files, an arbiter with them. Each run goes
@@ -113,10 +132,34 @@ func TestSetup(t *testing.T) {
 		t.Error("a file with faults has changed something")
 	}
 
+	// A program learns from a check what a run would change, and from a run what it has changed.
+	reports := func(want []string, args ...string) {
+		t.Helper()
+		r := setupReport(t, args...)
+		if r.Changed != (len(want) > 0) {
+			t.Errorf("%v: %+v", args, r)
+		}
+		for _, change := range want {
+			if !slices.Contains(r.Changes, change) {
+				t.Errorf("%v: no %q in %q", args, change, r.Changes)
+			}
+		}
+	}
+	reports([]string{"start the node", "add the node " + n2.name, "add the coordination point arb1"},
+		"-r", r1, "--check")
+	if now := everything(t, dir); now != before {
+		t.Error("a check for programs has changed something")
+	}
+
 	// The state directory only; then without the other node, as far as that goes.
 	late := write("late.yaml", first+"start: false\n")
 	run(0, []string{"made cluster shop", "start it with: holdfast guard --state-dir " + n1.state, "left to the next run: membership, configuration, users, tokens, other nodes, coordination points"}, "-r", late)
+	reports([]string{"start the node"}, "-r", r1, "--check")
 	n1.start()
+	n1.until("a healthy cluster", healthy(1, ""))
+	// The run below finds all of this still to do.
+	reports([]string{"add the user bob", "make a token for " + n2.name, "add the coordination point arb1"},
+		"-r", r1, "--check")
 	run(0, []string{"is there: " + n1.name, "is a member", "applied: revision", "alice was added", "bob was added", n2.name + ".token: bring it to", "not members yet: " + n2.name, "left to the next run: coordination points"},
 		"-r", r1, "--no-wait")
 	token := filepath.Join(dir, "tokens", n2.name+".token")
@@ -169,6 +212,8 @@ func TestSetup(t *testing.T) {
 		if out := run(0, []string{name + " is set up; there was nothing to do"}, "-r", r); strings.Contains(out, "note:") {
 			t.Errorf("a run with nothing to do has notes:\n%s", out)
 		}
+		reports(nil, "-r", r, "--check")
+		reports(nil, "-r", r)
 	}
 	if n := len(events(t, n1, "audit.done")); n != audits {
 		t.Errorf("%d changes were asked for by runs with nothing to do", n-audits)
@@ -185,6 +230,13 @@ func TestSetup(t *testing.T) {
 	// Changed links are not taken over in silence, and waiting has an end.
 	moved := write("moved.yaml", strings.Replace(first, fmt.Sprintf("127.22.%d.2", third), fmt.Sprintf("127.22.%d.9", third), 1))
 	run(0, []string{"note: " + n2.name + " is configured with other links"}, "-r", moved)
+	if r := setupReport(t, "-r", moved); r.Changed || len(r.Warnings) != 1 {
+		t.Errorf("other links: %+v", r)
+	}
+	more := write("more.yaml", first+"- {name: carol, role: guest}\n")
+	reports([]string{"add the user carol"}, "-r", more, "--check")
+	reports([]string{"add the user carol"}, "-r", more)
+	reports(nil, "-r", more)
 	ask(t, n1.nodes().Stop, &v1.StopNodeRequest{Node: n2.name})
 	n2.gone()
 	run(5, []string{"timed out after 1s: the daemon does not answer yet [HF3004]", "repeat the command"}, "-r",
