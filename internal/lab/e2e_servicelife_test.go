@@ -82,6 +82,11 @@ func TestServiceForItsWholeLife(t *testing.T) {
 		holdfast apply -f shop.yaml; holdfast service show shop`, "stays stopped", "offline", "keeps 3")
 	r.says("n3", "holdfast service restart shop")
 
+	t.Log("a script can forbid that a document gives a copy up")
+	const replace = `echo "{kind: Service, name: shop, nodes: [n2, n3], disks: ['n3:$PWD/d3']}" | holdfast apply -f -`
+	r.refuses("n3", replace+" --no-removal", "remove the copy on n1", "take it off n1")
+	r.says("n3", "holdfast apply -f shop.yaml --no-removal -o json", `"changed": false`)
+
 	t.Log("a lost node is replaced")
 	r.loseFirstNode("shop")
 	r.says("n3", "holdfast service add-node shop n3 --disk n3:$PWD/d3 --replace n1; holdfast service show shop\n"+

@@ -115,7 +115,7 @@ func Notes(a *kit.App, docs *config.Documents, list []*v1.Fault) {
 
 func applyCommand(a *kit.App) *cobra.Command {
 	var files []string
-	var dryRun, prune, acceptRecipe bool
+	var dryRun, prune, acceptRecipe, noRemoval bool
 	var base uint64
 	c := a.WithOutput(&cobra.Command{
 		Use: "apply -f FILE", Short: "Apply configuration documents: all of them or none", Args: kit.Args(0, 0),
@@ -137,7 +137,10 @@ Documents of the kind Service stand by themselves. Each is an operation with a p
 			case err != nil:
 				return err
 			case services != nil:
-				return servicecmd.Apply(ctx, a, c, services, dryRun, acceptRecipe)
+				return servicecmd.Apply(ctx, a, c, services,
+					servicecmd.Options{DryRun: dryRun, AcceptRecipe: acceptRecipe, NoRemoval: noRemoval})
+			case noRemoval:
+				return kit.Usage("--no-removal is only for services")
 			}
 			docs := config.Parse(texts...)
 			if err := checkReading(ctx, c, docs, prune); err != nil {
@@ -164,6 +167,7 @@ Documents of the kind Service stand by themselves. Each is an operation with a p
 	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that the files do not have")
 	c.Flags().Uint64Var(&base, "base-revision", 0, "refuse if the configuration is not at this revision any more")
 	servicecmd.AcceptRecipeFlag(c, &acceptRecipe)
+	c.Flags().BoolVar(&noRemoval, "no-removal", false, "refuse to take a service, or a copy of its data, off a node")
 	return a.WithYes(c)
 }
 
@@ -218,7 +222,7 @@ func diffCommand(a *kit.App) *cobra.Command {
 			case err != nil:
 				return err
 			case services != nil:
-				return servicecmd.Apply(ctx, a, c, services, true, false)
+				return servicecmd.Apply(ctx, a, c, services, servicecmd.Options{DryRun: true})
 			}
 			docs := config.Parse(texts...)
 			if err := checkReading(ctx, c, docs, prune); err != nil {

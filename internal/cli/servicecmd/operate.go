@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -23,20 +24,44 @@ func withOperation(a *kit.App, c *cobra.Command, request func(args []string) (pr
 		if err != nil {
 			return err
 		}
-		return operate(ctx, a, c, q, a.Rehearses)
+		return operate(ctx, a, c, q, Options{DryRun: a.Rehearses})
 	})
 	return a.WithYes(a.WithRehearsal(a.WithOutput(c)))
 }
 
+// Options are the flags of holdfast apply that concern services.
+type Options struct {
+	DryRun, AcceptRecipe bool
+	// NoRemoval refuses a plan that takes a service, or a copy of its data, off a node.
+	NoRemoval bool
+}
+
+// planFor a request, unless the options forbid what it would do. changes may be nil.
+func planFor(ctx context.Context, c *kit.Client, q, changes proto.Message, o Options) (*v1.Run, error) {
+	plan, err := kit.Plan(ctx, c, q, changes)
+	if err != nil {
+		return nil, err
+	}
+	if removals := apiview.Removals(plan); o.NoRemoval && len(removals) > 0 {
+		return nil, &kit.Failure{Code: errcode.Conflict, Faults: removals,
+			Message: "to " + plan.GetTitle() + " would take it or its data off a node; nothing was changed",
+			Next:    "keep its nodes and copies in the document, or leave out --no-removal"}
+	}
+	return plan, nil
+}
+
 // operate shows the plan for a request, and has it carried out. A person is asked before clients are interrupted. A
 // script needs --yes only for a plan with risks.
-func operate(ctx context.Context, a *kit.App, c *kit.Client, q proto.Message, dryRun bool) error {
+func operate(ctx context.Context, a *kit.App, c *kit.Client, q proto.Message, o Options) error {
 	changes := &v1.ServiceChanges{}
-	plan, err := kit.Plan(ctx, c, q, changes)
+	plan, err := planFor(ctx, c, q, changes, o)
 	if err != nil {
 		return err
 	}
-	if dryRun {
+	if o.DryRun {
+		if a.Output == "json" || a.Output == "yaml" { // the result has no field for risks and notes
+			kit.WritePlan(a.Err, plan)
+		}
 		return a.Show(changesSchema, changes, func(w io.Writer) {
 			writePlan(w, plan, changes)
 			fmt.Fprintln(w, kit.Either(changes.GetChanged(), "nothing was changed", plan.GetMessage()))
@@ -70,19 +95,17 @@ func writePlan(w io.Writer, plan *v1.Run, changes *v1.ServiceChanges) {
 }
 
 // Apply the documents of services. It plans for all of them before it changes the first.
-func Apply(
-	ctx context.Context, a *kit.App, c *kit.Client, all []*v1.ApplyServiceRequest, dryRun, acceptRecipe bool,
-) error {
+func Apply(ctx context.Context, a *kit.App, c *kit.Client, all []*v1.ApplyServiceRequest, o Options) error {
 	for _, q := range all {
-		q.AcceptRecipe = acceptRecipe
+		q.AcceptRecipe = o.AcceptRecipe
 	}
 	for _, q := range all[1:] {
-		if _, err := kit.Plan(ctx, c, q, nil); err != nil {
+		if _, err := planFor(ctx, c, q, nil, o); err != nil {
 			return err
 		}
 	}
 	for _, q := range all {
-		if err := operate(ctx, a, c, q, dryRun); err != nil {
+		if err := operate(ctx, a, c, q, o); err != nil {
 			return err
 		}
 	}

@@ -20,5 +20,5 @@ func Create(ctx context.Context, a *kit.App, c *kit.Client, request *v1.CreateSe
 
 // Change does what holdfast service set does, as a step of another command.
 func Change(ctx context.Context, a *kit.App, c *kit.Client, q *v1.ChangeServiceRequest) error {
-	return operate(ctx, a, c, q, false)
+	return operate(ctx, a, c, q, Options{})
 }

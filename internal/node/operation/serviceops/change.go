@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/node/operation"
@@ -151,7 +152,7 @@ func (c *change) addStorage() {
 	}
 	if len(c.RemoveCopies) > 0 {
 		title := "remove the copy on " + human.List(c.RemoveCopies) + ", and free its disks"
-		c.step("remove copies", title, c.withDisks(func(ctx context.Context) error {
+		c.step(apiview.StepRemoveCopies, title, c.withDisks(func(ctx context.Context) error {
 			return c.persistIfResumed(ctx, func() error { return c.removeCopies(ctx) })
 		}))
 	}
@@ -245,7 +246,7 @@ func (c *change) addNodes() {
 	if len(c.RemoveNodes) > 0 {
 		moves := c.decide("moves", c.isOnline() && slices.Contains(c.RemoveNodes, c.info.GetNode()))
 		c.result.Interrupts = c.result.Interrupts || moves
-		c.step("remove nodes", "take it off "+human.List(c.RemoveNodes), c.removeNodes)
+		c.step(apiview.StepRemoveNodes, "take it off "+human.List(c.RemoveNodes), c.removeNodes)
 	}
 }
 
