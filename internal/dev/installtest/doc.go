@@ -6,6 +6,8 @@
 // nothing else. Losing its power ends all its processes and drops what the file systems of its volumes have cached. It
 // does not drop the caches of its root or of its disk; the simulator covers torn disks.
 //
+// TestAnsible adds a controller, which runs the playbooks of packaging/ansible over SSH.
+//
 // The tests called Whole boot their machines in QEMU instead, each with its system's own kernel and udev. Such a
 // machine loses all its caches with its power.
 package installtest

@@ -34,12 +34,18 @@ const guardedPackages = "selinux-basics,selinux-policy-default,policycoreutils-p
 	"apparmor-profiles,mariadb-server,nfs-kernel-server," +
 	"qemu-system-x86,qemu-utils,ovmf,swtpm,swtpm-tools,libvirt-daemon-system,libvirt-clients"
 
+// ansiblePackages make a machine a controller, and one that it can manage.
+const ansiblePackages = "systemd-sysv,dbus,iproute2,netbase,procps,e2fsprogs,fdisk,postgresql," +
+	"openssh-server,openssh-client,sudo,ansible-core,python3-apt"
+
 var (
 	wholeDebian12      = newSystem("bookworm", "15", wholePackages)
 	wholeDebian13      = newSystem("trixie", "17", wholePackages+","+guardedPackages)
 	debian12           = newSystem("bookworm", "15", basePackages)
 	debian13           = newSystem("trixie", "17", "systemd-sysv,dbus,iproute2,netbase,procps,e2fsprogs,rpm,"+nbdClients)
 	debian13WithGuests = newSystem("trixie", "17", basePackages+","+guestPackages)
+	ansibleDebian12    = newSystem("bookworm", "15", ansiblePackages)
+	ansibleDebian13    = newSystem("trixie", "17", ansiblePackages)
 )
 
 func newSystem(suite, postgres, packages string) *system {

@@ -33,22 +33,24 @@ type namespaces struct {
 
 // newSite boots three fresh machines on the host's kernel. They have the packages in root's home.
 func newSite(t *testing.T, system *system) *site {
-	dist, err := packages()
-	check(t, err)
-	image, err := system.image()
-	check(t, err)
 	s := newEmptySite(t, system)
-	boot := func(name string) *machine {
-		m := &machine{site: s, name: name}
-		n := newNamespaces(m, image)
-		m.hardware = n
-		m.powerOn()
-		onHost(t, `cp -r "$1"/*.deb "$1"/*.rpm internal/dev/installtest/testdata/* "/proc/$2/root/root"`, dist, n.pid())
-		return m
-	}
-	s.n1, s.n2, s.n3 = boot("n1"), boot("n2"), boot("n3")
+	s.n1, s.n2, s.n3 = s.boot("n1", system), s.boot("n2", system), s.boot("n3", system)
 	t.Cleanup(s.report)
 	return s
+}
+
+// boot a fresh machine, whose name is n and a digit.
+func (s *site) boot(name string, system *system) *machine {
+	dist, err := packages()
+	check(s.t, err)
+	image, err := system.image()
+	check(s.t, err)
+	m := &machine{site: s, name: name}
+	n := newNamespaces(m, image)
+	m.hardware = n
+	m.powerOn()
+	onHost(s.t, `cp -r "$1"/*.deb "$1"/*.rpm internal/dev/installtest/testdata/* "/proc/$2/root/root"`, dist, n.pid())
+	return m
 }
 
 func newNamespaces(m *machine, image string) *namespaces {

@@ -106,6 +106,9 @@ var forSMB = slices.Concat(forSystem, []need{
 // forRouting has the daemons for BGP.
 var forRouting = slices.Concat(forSystem, []need{{"bird", "bird2"}, {"vtysh", "frr"}})
 
+// forAnsibleLint is all that this machine needs of Ansible. The booted systems have their own.
+var forAnsibleLint = []need{{"ansible-playbook", "ansible-core"}, {"ansible-lint", "ansible-lint"}}
+
 // emulator runs programs for arm64.
 var emulator = []need{{"qemu-aarch64", "qemu-user"}}
 

@@ -240,6 +240,8 @@ func machineSuites() []suite {
 	return []suite{
 		booted("install-recipes", "services", "a database by hand, and the recipes that need systemd",
 			named(installDir, "TestDatabase", "TestRecipes")),
+		booted("ansible", "installation", "the playbooks, with the Ansible of Debian 12 and 13",
+			named(installDir, "TestAnsible")),
 		booted("upgrade", "installation", "upgrades under load from each release", named(installDir, "TestUpgrade"),
 			setting("from", "FROM", "releases")),
 		booted("upgrade-all", "installation", "one command upgrades a cluster, and stops at a node that fails",

@@ -82,6 +82,10 @@ func systemSuites() []suite {
 			tests: &goTests{build: build{tags: "machines"}, picks: isBuild, limit: 40 * time.Minute},
 		},
 		{
+			name: "ansible-lint", size: system, area: "lint", about: "ansible-lint on the collection",
+			beside: true, needs: forAnsibleLint, actions: []action{lintAnsible},
+		},
+		{
 			name: "later", size: system, area: "code", about: "the longer simulations, and other projects' judges",
 			beside: true, needs: forSystem, tests: &goTests{picks: isLaterPlain, limit: 40 * time.Minute},
 		},

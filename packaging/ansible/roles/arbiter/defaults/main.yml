@@ -1,0 +1,2 @@
+---
+holdfast_point: "{{ inventory_hostname }}"

@@ -1,0 +1,4 @@
+---
+holdfast_documents: []
+holdfast_preflight: stop
+holdfast_open_firewall: false

@@ -1,0 +1,4 @@
+---
+holdfast_pool: []
+holdfast_services: []
+holdfast_allow_removal: []

@@ -1,0 +1,34 @@
+---
+- name: Find the cluster
+  ansible.builtin.include_role:
+    name: holdfast.cluster.survey
+
+- name: Refuse to go on without quorum
+  ansible.builtin.assert:
+    # In check mode, the cluster may be one that a real run would have made by now.
+    that: __holdfast_member != "" or (ansible_check_mode and __holdfast_plan is defined)
+    fail_msg: No node has quorum.
+    quiet: true
+
+- name: Add disks to the pool
+  holdfast.cluster.pool:
+    paths: "{{ holdfast_pool }}"
+  register: __holdfast_pool
+  when: holdfast_pool | length > 0
+
+# The loop has only numbers, since logs show its items and a parameter may be a secret.
+- name: Apply the services
+  holdfast.cluster.service:
+    document: "{{ holdfast_services[item] | to_json }}"
+    allow_removal: "{{ allowed | select('eq', holdfast_services[item].name) | list | length > 0 }}"
+    pending: "{{ __holdfast_member == '' or new_nodes | length > 0 or new_disks | length > 0 }}"
+  vars:
+    # -e NAME=a,b gives a text, and no list.
+    allowed: "{{ holdfast_allow_removal.split(',') if holdfast_allow_removal is string else holdfast_allow_removal }}"
+    new_nodes: "{{ __holdfast_plan.joining | default([]) }}"
+    new_disks: "{{ ansible_play_hosts | map('extract', hostvars, '__holdfast_pool') | select('changed') | list }}"
+  delegate_to: "{{ __holdfast_members_for_services | first | default(inventory_hostname) }}"
+  loop: "{{ range(holdfast_services | length) | list }}"
+  loop_control:
+    label: "{{ holdfast_services[item].name }}"
+  run_once: true

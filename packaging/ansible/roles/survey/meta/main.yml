@@ -1,0 +1,10 @@
+---
+galaxy_info:
+  author: The Holdfast authors
+  description: Ask all nodes what they are
+  license: Apache-2.0
+  min_ansible_version: "2.14"
+  platforms:
+    - name: Debian
+      versions:
+        - all
