@@ -120,6 +120,9 @@ func (s *setupRun) recordDifferences(wanted, have *v1.Node) {
 	fields := wanted.ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
+		if f.Name() == "site" { // setZones changes that
+			continue
+		}
 		if wanted.ProtoReflect().Has(f) && !proto.Equal(only(f, wanted), only(f, have)) {
 			keys = append(keys, f.JSONName())
 		}

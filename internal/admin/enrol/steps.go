@@ -248,6 +248,7 @@ func (s *setupRun) configure(ctx context.Context) error {
 		docs = s.Documents
 	}
 	want := proto.CloneOf(docs.Configuration())
+	s.keepZones(want, m.GetConfiguration())
 	named := func(list []*v1.Node, name string) bool {
 		return slices.ContainsFunc(list, func(n *v1.Node) bool { return n.GetName() == name })
 	}

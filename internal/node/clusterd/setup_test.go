@@ -237,6 +237,11 @@ func TestSetup(t *testing.T) {
 	reports([]string{"add the user carol"}, "-r", more, "--check")
 	reports([]string{"add the user carol"}, "-r", more)
 	reports(nil, "-r", more)
+	// The cluster's document names no zone, and must not take it away again.
+	zoned := write("zoned.yaml", strings.Replace(first, "{name: arb1,", "{name: arb1, site: east,", 1))
+	reports([]string{"put the coordination point arb1 into zone east"}, "-r", zoned, "--check")
+	reports([]string{"put the coordination point arb1 into zone east"}, "-r", zoned)
+	reports(nil, "-r", zoned)
 	ask(t, n1.nodes().Stop, &v1.StopNodeRequest{Node: n2.name})
 	n2.gone()
 	run(5, []string{"timed out after 1s: the daemon does not answer yet [HF3004]", "repeat the command"}, "-r",
