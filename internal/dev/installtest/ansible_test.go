@@ -60,7 +60,7 @@ func (c *controller) formCluster() {
 	// Modules have travelled as files so far. From now on they take the other way, which is faster.
 	c.write("ansible.cfg", "[connection]\npipelining = true")
 	c.n2.await("holdfast status", "healthy: all 2 nodes up…")
-	c.n2.run("holdfast quorum show; holdfast user list", "…n3…", "alice…")
+	c.n2.run("holdfast quorum show; holdfast user list; holdfast export", "…n3…", "alice…", "…n3: zone-c…")
 	c.leavesAlone(func() {
 		c.play("site").changes()
 		c.play("site --check").changes()
@@ -141,7 +141,7 @@ func (c *controller) upgrade() {
 	c.playFails(upgrade, "…n2 is being upgraded…").changes("n1")
 	c.n2.run(version+"; holdfast signal clear holdfast-upgrade", old)
 	c.n3.run(version, old)
-	c.play(upgrade+" --check --limit n1", "restart the daemons with the new program").changes("n1")
+	c.play(upgrade+" --check --limit n1", "restart guard").changes("n1")
 
 	c.play(upgrade, "stopping n1", "stopping n2", "restarting the arbiter").changes("n1", "n2", "n3")
 	c.n1.allRun("/usr/bin/holdfast", 5)

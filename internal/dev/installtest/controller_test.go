@@ -40,11 +40,17 @@ const testVariables = `all:
 holdfast_nodes:
   vars:
     holdfast_pool: [/srv/pool]
+  hosts:
+    n1: {holdfast_node: {site: zone-a}}
+    n2: {holdfast_node: {site: zone-b}}
+holdfast_arbiters:
+  hosts:
+    n3: {holdfast_point: {site: zone-c}}
 `
 
 const fourthNode = `holdfast_nodes:
   hosts:
-    n4: {holdfast_addresses: [10.0.1.4, 10.0.2.4], holdfast_node: {weight: 7}}
+    n4: {holdfast_addresses: [10.0.1.4, 10.0.2.4], holdfast_node: {site: zone-c, weight: 7}}
 `
 
 // newController boots five machines. None has Holdfast, and the controller has the collection and its inventories.

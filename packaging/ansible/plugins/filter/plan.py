@@ -24,6 +24,11 @@ def node_of(host, variables):
     return {"name": host, "links": links, **variables.get("holdfast_node", {})}
 
 
+def point_of(host, variables):
+    point = {"name": host, **variables.get("holdfast_point", {})}
+    return {**point, "arbiter-token-file": point["name"] + ".token"}
+
+
 def refusal_of_new_cluster(machines, in_play, hosts):
     """A machine that was not asked, or that does not run, may have the cluster already."""
     nodes = [host for host, machine in machines.items() if machine["node"]]
@@ -93,20 +98,22 @@ def plan(machines, member, in_play, groups, hostvars):
     listed = [host for host in hosts if host in in_play or machines.get(host, {}).get("node") in cluster["nodes"]]
     response = {**own_keys(first, nodes, hostvars), "init": True, "nodes": [nodes[host] for host in listed]}
 
-    arbiters = {host: hostvars[host].get("holdfast_point", host) for host in groups.get("holdfast_arbiters", [])}
-    points = [{"name": name, "arbiter-token-file": name + ".token"} for name in arbiters.values()]
-    points += response.pop("points", [])
+    arbiters = {host: point_of(host, hostvars[host]) for host in groups.get("holdfast_arbiters", [])}
+    points = [*arbiters.values(), *response.pop("points", [])]
+    whole = {**response, "points": points}
     new_points = [point["name"] for point in points if point["name"] not in cluster["points"]]
     return {
         "refusal": "",
         "first": first,
-        "response": response,
+        "response": whole,
+        "response_without_tokens": response if new_points else whole,
         "joining": [host for host in in_play if host != first and not machines[host]["node"]],
         "join_responses": {host: join_response(host, nodes, hostvars) for host in in_play},
-        "response_with_points": {**response, "points": points} if new_points else response,
         "new_points": new_points,
         "new_arbiters": [
-            {"host": host, "file": name + ".token"} for host, name in arbiters.items() if name not in cluster["points"]
+            {"host": host, "file": point["arbiter-token-file"]}
+            for host, point in arbiters.items()
+            if point["name"] in new_points
         ],
     }
 

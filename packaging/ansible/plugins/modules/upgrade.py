@@ -12,51 +12,34 @@ options:
     default: false
 """
 
+import json
+
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.command import Holdfast, finish
-from ..module_utils.machine import arbiter_status, identity, node_status
 
 
-def look(module, holdfast):
-    """Returns what tells these runs of the daemons from later ones, and whether they seem to need a restart."""
-    runs = {}
-    outdated = False
-    node = identity(module)[0]
-    status = node_status(holdfast) if node else None
-    if status:
-        own = next(n for n in status["nodes"] if n["self"])
-        outdated = any(c["code"] == "old-program" and c["node"] in ("", node) for c in status["conditions"])
-        runs["node"] = (own["guardIncarnation"], status["source"]["version"], outdated)
-    arbiter = arbiter_status(holdfast)
-    if arbiter:
-        runs["arbiter"] = arbiter["runs"]
-        outdated = outdated or arbiter["version"] not in holdfast.run("--version").split()
-    return runs, outdated
-
-
-def require_daemons(module, runs):
-    """A daemon that does not answer can't tell which program it runs."""
-    if identity(module)[0] and "node" not in runs:
-        module.fail_json(msg="this node does not run: start it with systemctl start holdfast, and repeat the upgrade")
-    if not runs:
-        module.fail_json(msg="neither a node nor an arbiter runs on this machine")
+def work_left(holdfast):
+    """Returns what an upgrade has to do on this machine."""
+    report = json.loads(holdfast.run("upgrade", "--report"))
+    work = ["restart " + daemon for daemon in report.get("outdated", [])]
+    if report.get("unfinished"):
+        work.append("finish the upgrade that was interrupted")
+    return work
 
 
 def main():
     module = AnsibleModule(argument_spec={"pending": {"type": "bool", "default": False}}, supports_check_mode=True)
     holdfast = Holdfast(module)
-    before, outdated = look(module, holdfast)
-    if module.check_mode:
-        require_daemons(module, before)
-        holdfast.run("upgrade", "--check")
-        finish(module, outdated or module.params["pending"], ["restart the daemons with the new program"])
+    if module.check_mode and module.params["pending"]:
+        # The program is still the old one. It finds nothing to do, and may not know --report.
+        finish(module, True, ["restart the daemons with the new program"])
 
-    # This comes before the demand for daemons, since it starts a node whose upgrade was interrupted.
-    said = holdfast.run("upgrade")
-    after = look(module, holdfast)[0]
-    require_daemons(module, after)
-    finish(module, after != before, said.splitlines())
+    work = work_left(holdfast)
+    if module.check_mode:
+        holdfast.run("upgrade", "--check")
+        finish(module, bool(work), work)
+    finish(module, bool(work), holdfast.run("upgrade").splitlines())
 
 
 if __name__ == "__main__":

@@ -1,2 +1,2 @@
 ---
-holdfast_point: "{{ inventory_hostname }}"
+holdfast_point: {}

@@ -9,5 +9,6 @@ argument_specs:
         type: str
         required: true
       holdfast_point:
-        description: Its name as a coordination point. The default is the host's name in the inventory.
-        type: str
+        description: More keys for its entry in the response file, such as name or site. Set it in the inventory.
+        type: dict
+        default: {}

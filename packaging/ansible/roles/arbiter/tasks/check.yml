@@ -20,7 +20,9 @@
   holdfast.cluster.info:
   delegate_to: "{{ __holdfast_member or inventory_hostname }}"
   register: __holdfast_view
-  until: __holdfast_view is not failed and __holdfast_view.points.get(holdfast_point, "") == ""
+  until:
+    - __holdfast_view is not failed
+    - __holdfast_view.points.get(holdfast_point.name | default(inventory_hostname), "") == ""
   retries: 15
   delay: 2
   when: __holdfast_member != ""

@@ -15,7 +15,7 @@ argument_specs:
         type: list
         elements: str
       holdfast_node:
-        description: More keys for this node's entry in the response file, such as name, links or weight.
+        description: More keys for this node's entry in the response file, such as name, links, site or weight.
         type: dict
       holdfast_setup:
         description: More keys of the response file, such as users, wait, or points for lock disks.

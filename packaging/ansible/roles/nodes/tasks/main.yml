@@ -30,7 +30,7 @@
     # With the points, setup checks them before it changes anything. Check mode has no tokens for that.
     - name: Make or configure the cluster
       holdfast.cluster.setup_node:
-        response: "{{ __holdfast_plan.response if ansible_check_mode else __holdfast_plan.response_with_points }}"
+        response: "{{ __holdfast_plan.response_without_tokens if ansible_check_mode else __holdfast_plan.response }}"
         tokens: "{{ {} if ansible_check_mode else __holdfast_arbiter_tokens }}"
         documents: "{{ (holdfast_documents | to_json) if holdfast_documents | length > 0 else omit }}"
         preflight: "{{ holdfast_preflight }}"
@@ -47,7 +47,7 @@
 
     - name: Add the coordination points, which need all nodes
       holdfast.cluster.setup_node:
-        response: "{{ __holdfast_plan.response_with_points }}"
+        response: "{{ __holdfast_plan.response }}"
         tokens: "{{ __holdfast_arbiter_tokens }}"
         preflight: "{{ holdfast_preflight }}"
         foreseen:
