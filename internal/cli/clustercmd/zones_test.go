@@ -20,6 +20,7 @@ func TestZones(t *testing.T) {
 	})
 	r.Do("zone list", "zone set a", "zone set a/b --node n1", "zone set a --node n1,n9", "zone set a --point arb1",
 		"zone set a --node n1,n2", "zone set b --node n3", "zone set b --node n3", "node list", "zone list",
+		"zone set A --node n2",
 		"zone set c --node n2", "quorum add arb1 --arbiter-token "+arbiterToken(1), "zone list")
 	r.Change("a member is older", func(st *statepb.State) { st.Protocol = state.PointZonesProtocol - 1 })
 	r.Do("zone set c --point arb1")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -84,6 +85,19 @@ func (l *look) checkSetZone(q *v1.SetZoneRequest) error {
 				"there is no coordination point %s", point)
 		}
 	}
+	return l.checkSpelling(q)
+}
+
+// checkSpelling refuses a second zone that differs only in letter case. Both would seem to survive each other's loss.
+func (l *look) checkSpelling(q *v1.SetZoneRequest) error {
+	others := health.LayoutOf(l.State)
+	maps.DeleteFunc(others.Nodes, func(node, _ string) bool { return slices.Contains(q.GetNodes(), node) })
+	maps.DeleteFunc(others.Points, func(point, _ string) bool { return slices.Contains(q.GetPoints(), point) })
+	for _, zone := range others.Zones() {
+		if zone != q.GetZone() && strings.EqualFold(zone, q.GetZone()) {
+			return fail(CodeConflict, "write it the same way, or choose another name", "there is a zone %s", zone)
+		}
+	}
 	return nil
 }
 
@@ -144,7 +158,11 @@ func (l *look) zoneNotes(cfg *v1.Configuration) (notes []config.Fault) {
 	if maps.Equal(old.Nodes, next.Nodes) && maps.Equal(old.Points, next.Points) {
 		return nil
 	}
-	for _, warning := range next.Warnings() {
+	warnings := next.Warnings()
+	if len(old.Zones()) > 0 && len(next.Zones()) == 0 {
+		warnings = []string{"no zone is left, so new mirrors ignore zones, and nothing tells what survives their loss"}
+	}
+	for _, warning := range warnings {
 		notes = append(notes, config.Fault{Path: "cluster", Problem: warning, Note: true})
 	}
 	return notes

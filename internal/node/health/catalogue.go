@@ -337,6 +337,7 @@ var (
 	isDrilled     = claim{"drill", "{node} has passed its drill for today's configuration and data"}
 	isSound       = claim{"sound", "nothing is wrong with {node}, nor with what {group} requires there"}
 	hasCopies     = claim{"copies", "the volumes of {group} have complete copies outside {node}"}
+	takesCommits  = claim{"followers", "{group} keeps a follower, without which its strict replication takes no commit"}
 	canBeProven   = claim{"proof", "the cluster can prove by itself that {node} has stopped"}
 	childSurvives = claim{"dependency", "{group}, which it requires, survives too"}
 )

@@ -56,7 +56,8 @@ func TestReferencePage(t *testing.T) {
 		}
 	}
 	table("Promises", quorumSurvives, groupSurvives, quorumSurvivesZone, groupSurvivesZone, siteTakesOver, isRestorable)
-	table("Evidence", enoughVotes, canVote, isPlaced, isDrilled, isSound, hasCopies, canBeProven, childSurvives)
+	table("Evidence", enoughVotes, canVote, isPlaced, isDrilled, isSound, hasCopies, takesCommits, canBeProven,
+		childSurvives)
 	table("Evidence for zones", zonesKnown, votesOutside, copiesOutside, hasNodeOutside)
 	table("Evidence for sites", getsTicket, canStart, isCurrent, hasAllData, canUseData, wasTried, needsNoOne)
 	table("Evidence for backups", hasBackup, wasRestored, turnWasGood)

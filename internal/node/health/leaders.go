@@ -63,3 +63,24 @@ func (f *Facts) hasOneLeader(group, resource string) bool {
 		return r.GetName() == resource && f.GetTypes()[r.GetType()].GetPromotable()
 	})
 }
+
+// ofFollowers is the evidence that a database with strict replication still commits without some nodes. That takes
+// two copies: one leads, and one follows.
+func (f *Facts) ofFollowers(group string, lost ...string) []*v1.Evidence {
+	at := slices.IndexFunc(f.Groups, func(g *v1.GroupInfo) bool { return g.GetName() == group })
+	if at < 0 || f.Groups[at].GetLeadership().GetReplication() != v1.Replication_REPLICATION_STRICT {
+		return nil
+	}
+	copies := []string{f.Groups[at].GetNode()}
+	for _, follower := range f.Groups[at].GetLeadership().GetFollowers() {
+		if s := follower.GetState(); s == v1.Follower_STATE_CURRENT || s == v1.Follower_STATE_BEHIND {
+			copies = append(copies, follower.GetNode())
+		}
+	}
+	copies = slices.DeleteFunc(copies, func(node string) bool { return slices.Contains(lost, node) })
+	found := seen
+	if len(copies) < 2 {
+		found = finding{broken, "commits would wait, since no follower would be left"}
+	}
+	return []*v1.Evidence{takesCommits.evidence(group, "", found)}
+}

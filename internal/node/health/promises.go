@@ -103,6 +103,7 @@ func (l *loss) survival(g *v1.Group) *v1.Promise {
 			isPlaced.evidence(group, "", l.placement(group)))
 	}
 	evidence = append(evidence, l.ofArrivals(g)...)
+	evidence = append(evidence, l.ofFollowers(group, l.node)...)
 	for _, child := range l.required(g) {
 		evidence = append(evidence, childSurvives.evidence(child.GetName(), "", weakest(l.survival(child))))
 	}

@@ -13,8 +13,9 @@ var (
 		advice: "bring the missing voters back; see holdfast quorum show",
 		about:  "The layout is good, but nodes or coordination points of other zones are away."})
 	zoneNoStandby = define(kind{code: "zone-no-standby", level: warns,
-		text:   "{group} would stay down if zone {name} were lost, with this reason: {why}",
-		advice: "give it a node in another zone; see holdfast simulate --fail-zone {name}",
+		text: "{group} would stay down if zone {name} were lost, with this reason: {why}",
+		advice: "give it a node in another zone, or a database one copy in each zone; see " +
+			"holdfast simulate --fail-zone {name}",
 		serviceAdvice: "run holdfast service add-node {service} NODE, with a node of another zone; see " +
 			"holdfast simulate --fail-zone {name}"})
 	copiesInOneZone = define(kind{code: "zone-holds-copies", level: warns,

@@ -61,8 +61,9 @@ func (j *judge) strandedByZones() {
 			continue
 		}
 		c := j.add(zoneNoStandby, args{"group": s.Group, "name": s.Zone, "why": s.Why})
-		if service := j.GetGroups()[s.Group].GetService().GetName(); service != "" {
-			c.args["service"] = service
+		// A database with copies takes no further node.
+		if g := j.GetGroups()[s.Group]; state.LeaderOf(g) == nil && g.GetService().GetName() != "" {
+			c.args["service"] = g.GetService().GetName()
 		}
 	}
 }

@@ -115,3 +115,28 @@ func TestNothingIsSaidWithoutZones(t *testing.T) { // Z3
 		t.Errorf("conditions: %q", got)
 	}
 }
+
+func TestStrictReplicationNeedsAFollower(t *testing.T) {
+	const current, stalled = v1.Follower_STATE_CURRENT, v1.Follower_STATE_STALLED
+	for _, c := range []struct {
+		replication v1.Replication
+		n3          v1.Follower_State
+		doubts      string
+	}{
+		{v1.Replication_REPLICATION_STRICT, current, ""},
+		{v1.Replication_REPLICATION_STRICT, stalled, "followers BROKEN"},
+		{v1.Replication_REPLICATION_SYNCHRONOUS, stalled, ""},
+	} {
+		f := inZones("abc", &v1.VolumeZones{})
+		f.Groups[0].Node = "n1"
+		f.Groups[0].Leadership = &v1.Leadership{Replication: c.replication,
+			Followers: []*v1.Follower{{Node: "n2", State: current}, {Node: "n3", State: c.n3}}}
+		if doubts := doubtsOf(f); doubts != c.doubts {
+			t.Errorf("%v, n3 %v: the doubts about zone b are %q", c.replication, c.n3, doubts)
+		}
+		why := whyBroken(Promises(f, planner.Env{Seeded: true}, "n1")[1], takesCommits)
+		if (why == "") != (c.doubts == "") {
+			t.Errorf("%v, n3 %v: about the loss of n1: %q", c.replication, c.n3, why)
+		}
+	}
+}

@@ -1,6 +1,9 @@
 package service
 
-import "github.com/holdfast-ha/holdfast/internal/cluster/state"
+import (
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+)
 
 // holders are the nodes that get a copy of the data.
 func (c *creation) holders() (nodes []string) {
@@ -17,6 +20,9 @@ func (c *creation) holders() (nodes []string) {
 }
 
 func (c *creation) checkZones() {
+	if c.Storage == recipe.None {
+		return
+	}
 	if warning := state.ZonesOf(c.cfg.GetNodes()).CopiesWarning(c.holders()); warning != "" {
 		c.warn("", "%s", warning)
 	}
