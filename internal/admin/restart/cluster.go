@@ -52,6 +52,8 @@ type clusterRun struct {
 	ClusterOptions
 	fleet fleet
 	own   upgrade.Report
+	// changed: some machine has had a turn.
+	changed bool
 }
 
 // RunAll upgrades the machines of this node's cluster one after the other, and stops at the first that fails.
@@ -117,7 +119,7 @@ func (c *clusterRun) steps(ctx context.Context) error {
 		}
 	}
 	if len(turns) == 0 {
-		c.say("%s; there was nothing more to do", c.summary(machines))
+		c.say("%s", c.summary(machines))
 		return nil
 	}
 	return c.conclude(ctx)
@@ -146,8 +148,7 @@ func names(machines []upgrade.Machine) (all []string) {
 
 func refused(why []string) error {
 	return &failure.Error{Code: errcode.Conflict, Faults: why,
-		Message: "the upgrade can't go on; no further machine was changed",
-		Next:    "repair that, and repeat this command"}
+		Message: "the cluster is not ready for the upgrade", Next: "when that has changed, repeat this command"}
 }
 
 // stopped is the failure of a machine's turn.
@@ -232,23 +233,12 @@ func (c *clusterRun) checkTurns(ctx context.Context, turns []upgrade.Machine) (w
 			return strings.Split(fmt.Sprintf("%s%s: %v", &said, m.Name, err), "\n")
 		}
 	}
-	if c.InPlace || turns[0].IsArbiter() {
+	if c.InPlace {
 		return nil
 	}
-	return c.rehearse(ctx, turns)
-}
-
-func (c *clusterRun) rehearse(ctx context.Context, turns []upgrade.Machine) (why []string) {
-	status, err := operation.Ask[v1.StatusResponse](ctx, c.Cluster, &v1.StatusRequest{})
-	if err != nil {
-		return []string{err.Error()}
-	}
-	steps := upgrade.Cluster{Status: status}.Rehearsal(turns)
-	rehearsal, err := operation.Ask[v1.SimulateResponse](ctx, c.Cluster, steps)
-	if err != nil {
-		return []string{"can't simulate the upgrade: " + err.Error()}
-	}
-	return upgrade.Outages(rehearsal)
+	// A node can't know that an earlier turn will bring it a group which can't leave again.
+	nodes := slices.DeleteFunc(slices.Clone(turns), upgrade.Machine.IsArbiter)
+	return rehearse(ctx, c.Cluster, names(nodes)...)
 }
 
 // flags that each machine gets.
@@ -267,6 +257,7 @@ func (c *clusterRun) turn(ctx context.Context, m upgrade.Machine) error {
 			return err
 		}
 	}
+	c.changed = true
 	if err := c.fleet.upgrade(ctx, m, c.Out, c.flags()...); err != nil {
 		return err
 	}
@@ -309,6 +300,9 @@ func (c *clusterRun) summary(machines []upgrade.Machine) string {
 		c.Version)
 	if len(c.Skip) > 0 {
 		text += "; skipped: " + strings.Join(c.Skip, ", ")
+	}
+	if !c.changed {
+		text += "; there was nothing to do"
 	}
 	return text
 }

@@ -5,17 +5,15 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
 	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/operation"
-	"github.com/holdfast-ha/holdfast/internal/node/upgrade"
 )
 
-// No autoStartList brings "each" back to a node that joins.
+// No autoStartList brings the parallel groups back to a node that joins.
 const pairAndEach = `
 kind: Cluster
 name: shop
@@ -36,6 +34,13 @@ name: each
 parallel: true
 systemList: [n1, n2, n3]
 resources: [{name: all, type: Process, attributes: {PathName: /bin/all}}]
+---
+kind: Group
+name: above
+parallel: true
+systemList: [n1, n2, n3]
+dependsOn: [{group: each}]
+resources: [{name: top, type: Process, attributes: {PathName: /bin/top}}]
 `
 
 // The real planner judges the turns.
@@ -44,22 +49,26 @@ func TestRehearsal(t *testing.T) {
 	site.Change(func(s *statepb.State, _ *api.Local) {
 		apifake.Runs(s, "pair", "n2")
 		apifake.Runs(s, "each", "n1", "n2", "n3")
+		apifake.Runs(s, "above", "n1", "n2", "n3")
 	})
 	t.Setenv("HOLDFAST_API", site.Socket)
 	client, err := (&kit.App{}).Dial()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &clusterRun{Session: admin.Session{Cluster: client.Ask}}
-	turns := []upgrade.Machine{{Name: "n3"}, {Name: "n2"}, {Name: "n1"}, {Name: "arb1", Instance: "instance"}}
-	if why := c.rehearse(t.Context(), turns); len(why) > 0 {
+	if why := rehearse(t.Context(), client.Ask, "n3", "n2", "n1"); len(why) > 0 {
 		t.Errorf("an upgrade that stops nothing is refused: %q", why)
 	}
 
 	if err := operation.Tell(t.Context(), client.Ask, &v1.FreezeNodeRequest{Node: "n2"}); err != nil {
 		t.Fatal(err)
 	}
-	if why := c.rehearse(t.Context(), turns); len(why) != 1 || !strings.HasPrefix(why[0], "group pair would stop") {
-		t.Errorf("pair can't return to its frozen node, and the rehearsal says %q", why)
+	why := strings.Join(rehearse(t.Context(), client.Ask, "n2"), "\n")
+	if !strings.Contains(why, "group each would not start again") || !strings.Contains(why, "frozen") {
+		t.Errorf("nothing starts on a frozen node, and the rehearsal says:\n%s", why)
+	}
+	why = strings.Join(rehearse(t.Context(), client.Ask, "n2", "n1"), "\n")
+	if !strings.Contains(why, "group pair would stop") {
+		t.Errorf("pair can't return to its frozen node, and the rehearsal says:\n%s", why)
 	}
 }

@@ -273,7 +273,10 @@ func (u *upgradeRun) objections(ctx context.Context) (upgrade.Cluster, []string)
 	if err != nil {
 		return c, []string{err.Error()}
 	}
-	return c, c.MayEvacuate(preview)
+	if why := c.MayEvacuate(preview); len(why) > 0 {
+		return c, why
+	}
+	return c, rehearse(ctx, u.Cluster, u.node)
 }
 
 func (u *upgradeRun) checkCluster(ctx context.Context) error {

@@ -31,6 +31,9 @@ func upgradeAllFrom(t *testing.T, commit string) {
 	s.n1.refuses("holdfast upgrade --all", "…n2: it has an older package…")
 	s.follow("upgrade.md", "If you wrote the units yourself")
 	s.n1.refuses("holdfast upgrade --all --host n2=n3", "…the machine that answers for n2 is not that node…")
+	s.n1.run("holdfast node freeze n2")
+	s.n2.refuses("holdfast upgrade --check", "…group cvm would not start again…")
+	s.n1.run("holdfast node unfreeze n2")
 	s.n3.run("ip rule add " + silence)
 	s.n1.refuses("holdfast upgrade --all", "…n2 can't use the point arb1…")
 	s.n3.run("ip rule delete " + silence)
@@ -62,7 +65,7 @@ func upgradeAllFrom(t *testing.T, commit string) {
 
 	t.Log("a signal that a reboot has left is cleared")
 	s.n2.run("holdfast signal set holdfast-upgrade up")
-	s.n1.run("holdfast upgrade --all; ! holdfast signal list | grep -w up", "…there was nothing more to do")
+	s.n1.run("holdfast upgrade --all; ! holdfast signal list | grep -w up", "…there was nothing to do")
 
 	t.Log("the manual's example, from this release to itself")
 	s.n1.await("holdfast group switch database --to n1")

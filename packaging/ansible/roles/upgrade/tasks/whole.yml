@@ -11,6 +11,7 @@
 
 - name: Wait until all nodes run and all coordination points work
   holdfast.cluster.info:
+    try_arbiters: true
   delegate_to: "{{ __holdfast_member }}"
   register: __holdfast_view
   until:
@@ -18,5 +19,6 @@
     - __holdfast_view.quorum
     - __holdfast_view.nodes.values() | reject("eq", "running") | list | length == 0
     - __holdfast_view.points.values() | reject("eq", "") | list | length == 0
+    - __holdfast_view.unanswered | length == 0
   retries: 15
   delay: 2
