@@ -28,6 +28,18 @@ func WithCompanions(g *recordpb.Group, names []string, caches bool) []string {
 	return all
 }
 
+// WithLogs returns a volume and the logs through which its writes go: that of its snapshots, and that of its replica.
+// It fails with each of them.
+func WithLogs(g *recordpb.Group, v *recordpb.Volume) []*recordpb.Volume {
+	all := []*recordpb.Volume{v}
+	for _, log := range []*recordpb.Volume{ByID(g, v.Tracking.GetLog()), ByID(g, v.Binding.GetLog())} {
+		if log != nil {
+			all = append(all, log)
+		}
+	}
+	return all
+}
+
 // RelayoutLog returns a plan by which a volume's log follows it to the disks and copies of its new layout. The log
 // holds acknowledged writes, so that is for when the volume can't go back. Nil: the log is there, or finds no room.
 func RelayoutLog(g *recordpb.Group, v *recordpb.Volume, newID func() []byte) *recordpb.Relayout {

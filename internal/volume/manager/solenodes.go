@@ -9,14 +9,18 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// soleNodes returns the nodes without which a volume has no complete copy: it has no other, or those are out of
-// service, take no writes or still catch up.
+// soleNodes returns the nodes without which a volume or its log has no complete copy: it has no other, or those are out
+// of service, take no writes or still catch up.
 func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes []string) {
 	c := g.Config()
 	if !g.Shared() || v.Stopped || v.Snapshot != nil {
 		return nil
 	}
-	for _, part := range layout.Parts(v) {
+	var parts []*recordpb.Volume
+	for _, needed := range layout.WithLogs(c, v) {
+		parts = append(parts, layout.Parts(needed)...)
+	}
+	for _, part := range parts {
 		complete := slices.DeleteFunc(slices.Clone(part.Plexes), func(p *recordpb.Plex) bool {
 			return !g.isCompleteCopy(c, p)
 		})

@@ -49,15 +49,20 @@ func (g *group) serverOf(d *recordpb.Disk) string {
 	return ""
 }
 
-// zonesOfCopies says which zones a volume can't do without now; nil: the cluster has none.
+// zonesOfCopies says which zones a volume and its logs can't do without now; nil: the cluster has none.
 func (g *group) zonesOfCopies(v *recordpb.Volume) *v1.VolumeZones {
 	if !g.knowsZones() {
 		return nil
 	}
 	c := g.Config()
 	isComplete := func(_ *recordpb.Volume, p *recordpb.Plex) bool { return g.isCompleteCopy(c, p) }
-	sole, unknown := layout.SoleZones(g.withZones(&recordpb.Group{Disks: c.Disks}), v, isComplete)
-	return &v1.VolumeZones{Sole: sole, Unknown: unknown}
+	zoned, zones := g.withZones(&recordpb.Group{Disks: c.Disks}), &v1.VolumeZones{}
+	for _, needed := range layout.WithLogs(c, v) {
+		sole, unknown := layout.SoleZones(zoned, needed, isComplete)
+		zones.Sole = slices.Compact(slices.Sorted(slices.Values(append(zones.Sole, sole...))))
+		zones.Unknown = zones.Unknown || unknown
+	}
+	return zones
 }
 
 // zoneWarnings name the mirrors that a change has placed, and that will depend on one zone.
