@@ -2,6 +2,7 @@ package enrol
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -49,6 +50,10 @@ func (s *setupRun) recordZone(q *v1.SetZoneRequest, have *v1.Configuration) {
 
 // keepZones keeps the documents in want from undoing, on each run, what setZones has done.
 func (s *setupRun) keepZones(want, have *v1.Configuration) {
+	// Setup never removes a point, so one that the response file no longer names keeps its zone too.
+	if cluster := want.GetCluster(); cluster != nil && len(cluster.PointSites) == 0 {
+		cluster.PointSites = maps.Clone(have.GetCluster().GetPointSites())
+	}
 	for _, q := range s.Zones() {
 		for _, node := range q.GetNodes() {
 			if n := named.Find(want.GetNodes(), node); n != nil {

@@ -76,6 +76,12 @@ func (c *controller) changeService() {
 	c.leavesAlone(func() {
 		c.service("recipe: mariadb")
 		c.playFails("services -e @service.yml", "…has data of the recipe postgresql…")
+		c.write("service.yml", "holdfast_services: [{name: shop}, {name: shop}]")
+		c.playFails("services -e @service.yml", "…with each name once…")
+		c.write("own.yml", "holdfast_nodes: {hosts: {n2: {holdfast_services: [{name: wiki}]}}}")
+		c.playFails("services -i own.yml", "…the same holdfast_services…")
+		c.write("nozone.yml", "holdfast_point: {}")
+		c.play("site -e @nozone.yml").changes()
 		c.service("growLimit: 400M")
 		c.play("services -e @service.yml --check", "let it grow by itself up to 400M").changes("n1")
 	})
@@ -121,6 +127,13 @@ func (c *controller) removeNode() {
 		c.playFails("site"+away, "…Apply the services…", "n1 …failed=0…", "n4 …unreachable=1…").changes()
 	})
 
+	c.n1.run(`holdfast export >before.yaml
+		holdfast apply -f - <<<'{kind: Group, name: lone, systemList: [n4], resources: [{name: it, type: Phantom}]}'`)
+	c.leavesAlone(func() {
+		c.playFails("remove_node -i n4.yml -e holdfast_remove=n4", "…n4 is the only node of group lone…")
+	})
+	c.n1.run("holdfast apply -f before.yaml --prune --yes")
+
 	c.play("remove_node -i n4.yml -e holdfast_remove=n4").changes("n4")
 	c.n1.await("holdfast status", "healthy: all 2 nodes up…")
 	c.leavesAlone(func() {
@@ -135,6 +148,10 @@ func (c *controller) upgrade() {
 	old := c.n2.run(version)
 	c.play(upgrade+" --check", "install next.deb").changes("n1", "n2", "n3")
 	c.n1.run(version, old)
+
+	c.write("away.yml", "holdfast_nodes: {hosts: {n1: {ansible_port: 2}}}")
+	c.playFails(upgrade+" -i away.yml", "n1 …unreachable=1…").changes()
+	c.n2.run(version, old)
 
 	// n1 refuses its turn, and so the others get none.
 	c.n2.run("holdfast signal set holdfast-upgrade up")

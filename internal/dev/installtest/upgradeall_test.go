@@ -65,7 +65,8 @@ func upgradeAllFrom(t *testing.T, commit string) {
 
 	t.Log("a signal that a reboot has left is cleared")
 	s.n2.run("holdfast signal set holdfast-upgrade up")
-	s.n1.run("holdfast upgrade --all; ! holdfast signal list | grep -w up", "…there was nothing to do")
+	s.n1.run("holdfast upgrade --all; ! holdfast signal list | grep -w up")
+	s.n1.run("holdfast upgrade --all", "…; there was nothing to do")
 
 	t.Log("the manual's example, from this release to itself")
 	s.n1.await("holdfast group switch database --to n1")

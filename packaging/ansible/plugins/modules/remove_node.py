@@ -24,9 +24,17 @@ def main():
     if node not in [n["name"] for n in status["nodes"]]:
         finish(module, False)
 
+    # The removal would refuse these only after the services have left.
+    for group in status["groups"]:
+        if [n["node"] for n in group["nodes"]] == [node]:
+            module.fail_json(msg="%s is the only node of group %s: give that group another one" % (node, group["name"]))
+
     services = holdfast.ask("services/1", "service", "list")["services"]
     names = [s["name"] for s in services if node in s["nodes"]]
     changes = []
+    for group in status["groups"]:
+        if group["node"] == node:
+            changes.append("move %s to another node" % group["name"])
     # All services must agree before the first one loses its copy.
     for name in names:
         plan = holdfast.ask("service-changes/1", "service", "remove-node", name, node, "--dry-run")

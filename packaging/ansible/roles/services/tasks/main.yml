@@ -10,6 +10,22 @@
     fail_msg: No node has quorum.
     quiet: true
 
+# One host applies them for all, so the list of another one would be ignored.
+- name: Note which services this host was given
+  ansible.builtin.set_fact:
+    __holdfast_services_digest: "{{ holdfast_services | to_json(sort_keys=true) | hash('sha256') }}"
+  no_log: true
+
+- name: Refuse lists of services that contradict themselves
+  ansible.builtin.assert:
+    that:
+      - holdfast_services | map(attribute="name") | unique | list | length == holdfast_services | length
+      - __holdfast_digests | unique | list | length == 1
+    fail_msg: Give all nodes the same holdfast_services, with each name once.
+    quiet: true
+  vars:
+    __holdfast_digests: "{{ ansible_play_hosts | map('extract', hostvars, '__holdfast_services_digest') | list }}"
+
 - name: Add disks to the pool
   holdfast.cluster.pool:
     paths: "{{ holdfast_pool }}"

@@ -5,6 +5,13 @@
     fail_msg: Give this play serial 1.
     quiet: true
 
+# any_errors_fatal does not end a serial play at a host that is unreachable.
+- name: Refuse to go on after a machine that has dropped out
+  ansible.builtin.assert:
+    that: ansible_play_hosts_all | difference(ansible_play_hosts) | length == 0
+    fail_msg: The upgrade has stopped at {{ ansible_play_hosts_all | difference(ansible_play_hosts) | join(", ") }}.
+    quiet: true
+
 - name: Ask the machine what it is
   holdfast.cluster.info:
   register: __holdfast_own
@@ -25,6 +32,11 @@
     name: holdfast.cluster.install
   vars:
     holdfast_package_state: latest
+
+# The new program can try the arbiters. A node without quorum only finishes an upgrade that was interrupted.
+- name: Wait until the cluster can do without this node
+  ansible.builtin.include_tasks: whole.yml
+  when: __holdfast_own.quorum
 
 - name: Restart the daemons with the installed program
   holdfast.cluster.upgrade:
