@@ -40,11 +40,19 @@ func encryptedCopyOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
 // tagModel of a copy has [modelOf] its original, as of the copy's beginning.
 const tagModel = "encrypts-like"
 
+// copyOf returns the wish for a volume's copy. It has the mirrors that the volume is meant to have, also while one of
+// them is being filled or has failed.
+func copyOf(c *recordpb.Group, v *recordpb.Volume, name string) layout.Spec {
+	spec := layout.Like(c, v, name, v.Length)
+	spec.Rules = proto.CloneOf(cmp.Or(v.Rules, spec.Rules))
+	return spec
+}
+
 // modelOf a volume sums up all that its copy takes from it at the beginning, and can't follow afterwards.
 func modelOf(c *recordpb.Group, v *recordpb.Volume) string {
-	like := layout.Like(c, v, "", 0)
+	wish := copyOf(c, v, "")
 	sum := sha256.New()
-	fmt.Fprintln(sum, like.NoChecksums, like.Rules.Mirrors, v.Rules.GetLayout(), v.Rules.GetColumns())
+	fmt.Fprintln(sum, wish.NoChecksums, wish.Rules.Mirrors, wish.Rules.Layout, wish.Rules.Columns)
 	for _, w := range v.Encryption.GetWrappings() {
 		if w.Way != terms.WayRecovery { // the copy gets its own
 			fmt.Fprintf(sum, "%s %x\n", w.Way, w.Box)
@@ -115,8 +123,7 @@ func (s keyService) BeginCopy(
 			return stale("volume %s has changed meanwhile: try again", q.Volume)
 		}
 		name = layout.FreeName(next, v.Name, "encrypting")
-		spec := layout.Like(next, v, name, v.Length)
-		spec.Rules = proto.CloneOf(cmp.Or(v.Rules, spec.Rules))
+		spec := copyOf(next, v, name)
 		spec.Tags = map[string]string{terms.TagEncrypts: hex.EncodeToString(v.Id), tagModel: model}
 		fresh, err := layout.Create(g.Allocatable(next, nil), spec, s.newID)
 		if err != nil {
