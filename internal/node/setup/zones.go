@@ -57,10 +57,11 @@ func zoneFault(zone, cluster string) string {
 
 const zoneFix = "choose another name, of up to 63 letters, digits, '-', '_' and '.'"
 
-// askZones asks only in a cloud, and no further if the first node has none.
+// askZones asks only in a cloud, and no further if the first node has none. It asks only at a terminal: a script that
+// pipes its answers must get the same questions on every machine.
 func (v *Interview) askZones(ctx context.Context, d *Draft) error {
 	r := d.Response
-	if !v.inCloud {
+	if !v.inCloud || v.echo {
 		return nil
 	}
 	if err := v.askZone(ctx, r.Cluster, r.Node, "none", &r.Nodes[0].Site); err != nil || r.Nodes[0].Site == "" {

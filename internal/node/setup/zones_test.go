@@ -31,3 +31,15 @@ func TestInterviewAsksForZonesInACloud(t *testing.T) {
 		}
 	}
 }
+
+func TestPipedAnswersMeetNoQuestionAboutZones(t *testing.T) {
+	var out strings.Builder
+	v := NewInterview(strings.NewReader("shop\nn1 n2\n10.0.1.1\n10.0.1.2\nnone\nyes\n"), &out, false)
+	v.inCloud = true
+	if _, err := v.NewCluster(t.Context()); err != nil {
+		t.Fatalf("%v\n%s", err, &out)
+	}
+	if yes, err := v.Confirm(t.Context(), "Go on?"); !yes || err != nil {
+		t.Errorf("the last answer is gone: %v\n%s", err, &out)
+	}
+}
