@@ -289,9 +289,31 @@ func (e *Engine) register() {
 		}}})
 		return
 	}
-	if g.peers.GetCold() && e.self() != nil && e.groups.caughtUp && e.s.GetNodeStatus()[e.node].GetColdGuard() != g.incarnation {
+	hasSaidSo := e.s.GetNodeStatus()[e.node].GetColdGuard() == g.incarnation
+	if g.peers.GetCold() && !hasSaidSo && e.self() != nil && e.groups.caughtUp && !e.othersMayServe() {
 		e.sayClusterStarted(m)
 	}
+}
+
+// othersMayServe says whether the cluster may not have stopped yet, although guard has counted enough nodes. With a low
+// seedNodes, a minority can win the coordination points from a node whose lease still runs.
+func (e *Engine) othersMayServe() bool {
+	heard, unproven := 1, false
+	for node := range e.s.GetNodes() {
+		fence := e.s.GetNodeStatus()[node].GetFence()
+		switch {
+		case node == e.node:
+		case e.guard.heard(node):
+			heard++
+		case state.MemberOf(e.s, node) != nil:
+			unproven = true
+		case fence != nil && fence.GetProven() == statepb.Proof_PROOF_UNSPECIFIED:
+			unproven = true
+		}
+	}
+	majority := state.Majority(len(e.s.GetNodes()))
+	count := int(e.s.GetCluster().GetSeedNodes())
+	return count != 0 && count < majority && heard < majority && unproven
 }
 
 func (e *Engine) sayClusterStarted(m *statepb.Member) {
