@@ -276,6 +276,10 @@ func (s *space) addMirror(g *recordpb.Group, name string, disks, apart []string)
 		if len(allowed) < len(all) {
 			err = fmt.Errorf("%w; disks with larger blocks than the %d bytes that the volume was made with can't be used", err, size)
 		}
+		if len(disks) == 0 && len(v.Rules.Disks) > 0 {
+			err = fmt.Errorf("%w; the volume keeps to %s: name others with --disk", err,
+				strings.Join(v.Rules.Disks, ","))
+		}
 		return nil, fmt.Errorf("another mirror of %s, on disks that have no other: %w", name, err)
 	}
 	return v, nil

@@ -328,6 +328,15 @@ func TestCheckFinds(t *testing.T) {
 	}
 }
 
+func TestRefusedMirrorNamesTheDisksOfItsVolume(t *testing.T) {
+	g := group("a:10", "b:10")
+	create(t, g, "v", gib, &recordpb.Rules{Disks: []string{"a"}})
+	_, err := AddMirror(g, "v", nil, nil)
+	if err == nil || !strings.Contains(err.Error(), "keeps to a: name others with --disk") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // TestBlockSize of a volume never changes: its file system relies on it.
 func TestBlockSize(t *testing.T) {
 	g := group("a:10", "b:10", "c:10")
