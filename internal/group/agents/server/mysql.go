@@ -74,8 +74,8 @@ var mysqlServer = Server{
 
 var mysqlVersion = regexp.MustCompile(`Ver (\d+\.\d+)\.\d+(\S*-MariaDB)?`)
 
-// mysqlFormat notes the series of the server. It converts older data when it starts, and no older server opens them
-// afterwards. So data that are here count as its own.
+// mysqlFormat notes the series of the server. It converts older InnoDB files when it starts, and no older server opens
+// them afterwards. So data that are here count as its own.
 func mysqlFormat(ctx context.Context, program string, a map[string]string, d *host.Findings) {
 	launch := host.Launch{Argv: []string{program, "--no-defaults", "--version"}, User: a["User"]}
 	out, _ := d.Host.Place(d.Key).Output(ctx, launch)
