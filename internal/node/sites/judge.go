@@ -268,8 +268,10 @@ func whyTicketStays(s *statepb.State, t health.Takeover, here planner.Global) st
 func withSilentReplicas(s *statepb.State, globals map[string]planner.Global) map[string]planner.Global {
 	for group, g := range globals {
 		for _, replica := range state.ReplicasOf(s.GetGroups()[group]) {
-			if s.GetSites().GetTickets()[group].GetReplicas()[replica].GetSilent() && len(g.Nodes) > 0 {
-				g.CannotStop = cmp.Or(g.CannotStop, "the volume manager does not answer for replica "+replica)
+			known := s.GetSites().GetTickets()[group].GetReplicas()[replica]
+			if known.GetSilent() && len(g.Nodes) > 0 {
+				why := fmt.Sprintf("the volume manager does not answer for replica %s: %s", replica, known.GetUnready())
+				g.CannotStop = cmp.Or(g.CannotStop, why)
 				globals[group] = g
 			}
 		}

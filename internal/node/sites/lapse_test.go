@@ -114,6 +114,16 @@ func TestNoMoveBeginsWhileVoldIsSilent(t *testing.T) {
 	}
 }
 
+func TestRefusedMoveNamesASecondReplica(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east := w.sites[0]
+	east.replica.unmanaged, east.replica.ambiguous = true, true
+	w.run(long)
+	if why := sites.RefuseMove(east.s, group, "west"); !strings.Contains(why, "set the attribute Replica") {
+		t.Errorf("refusal: %q", why)
+	}
+}
+
 func TestGroupStaysWantedIfTheStopOfAMoveFails(t *testing.T) {
 	w := automaticWorld(t, 1, 2)
 	east := w.sites[0]

@@ -57,6 +57,8 @@ type member struct {
 	diskless   bool
 	// unmanaged: its volume manager fails each call. hangs: its data path stands still, with all that it has in memory.
 	unmanaged, hangs bool
+	// ambiguous: the reason for failed calls is a second replica in its disk group.
+	ambiguous bool
 	// count is the service's last number, or 0 before it has read one. busy: a request or a migration is under way.
 	count uint64
 	busy  bool
@@ -295,6 +297,7 @@ func (x *site) callReplica(call sites.ReplicaCall) {
 		if err != nil {
 			answer.Response, answer.Fault = nil, err.Error()
 			answer.Down = x.replica.diskless && !x.replica.unmanaged
+			answer.Ambiguous = x.replica.ambiguous
 		}
 		x.later(func() { x.feed(sites.Input{Replica: answer}) })
 	}
