@@ -143,7 +143,8 @@ func (k *keeper) awaitTarget(target string) (v1.OperationState, string) {
 		return running, fmt.Sprintf("at site %s: %s", target, cmp.Or(news.GetStartMessage(), "starting "+k.group))
 	case state.HoldsTicket(s, k.group) && k.c.globals[k.group].NotClear != "":
 		return running, "the ticket waits: " + k.c.globals[k.group].NotClear
-	case value.GetTerm() > k.draft.OfferedTerm && holder != target:
+	case value.GetTerm() > k.draft.OfferedTerm && holder != target,
+		news.GetAcceptedTerm() > k.draft.OfferedTerm: // it has left the target, and has come back by a later move
 		return failed, "another command has moved its ticket meanwhile"
 	}
 	return running, "handing the ticket to site " + target

@@ -456,6 +456,9 @@ func TestStorms(t *testing.T) {
 	}
 }
 
+// The source hears nothing until the group has gone on to a third site, and has returned to the target.
+func TestMoveEndsAfterLaterMoves(t *testing.T) { storm(t, 153) }
+
 // calmDown ends all faults. Then all operations must end, and the group must be able to visit each site.
 func (w *world) calmDown() {
 	w.stormy = false
