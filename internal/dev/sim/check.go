@@ -91,7 +91,7 @@ func (k *checker) proofs(s *pb.State) {
 			k.events = e.GetNumber()
 			left[e.GetNode()] = left[e.GetNode()] || e.GetCode() == "node.left"
 			if e.GetCode() == "cluster.started" {
-				k.coldStart(s.GetStartedBy().GetNode())
+				k.coldStart(s.GetStartedBy().GetNode(), s.GetStartedBy().GetGuardIncarnation())
 			}
 		}
 	}
@@ -130,9 +130,10 @@ func (k *checker) proofs(s *pb.State) {
 	}
 }
 
-// coldStart looks whether the cluster has really stopped, as a node says.
-func (k *checker) coldStart(by string) {
-	booted := k.c.nodes[slices.IndexFunc(k.c.nodes, func(n *node) bool { return n.name == by })].bootedAt
+// coldStart looks whether the cluster has really stopped, as one guard of a node has said. Its word may be committed
+// only after the node's next boot.
+func (k *checker) coldStart(by string, guard uint64) {
+	booted := k.c.nodes[slices.IndexFunc(k.c.nodes, func(n *node) bool { return n.name == by })].bootOfGuard[guard]
 	for _, n := range k.c.nodes {
 		if n.hadLease && n.servesSince < booted && n.guard != nil && n.guard.LeaseHeld(n.local()) {
 			k.c.fail("N13", "%s says that the cluster has started, but %s has served since before its boot", by, n.name)

@@ -32,6 +32,8 @@ type node struct {
 
 	// Since when it is up, and since when it is seeded and has a lease.
 	bootedAt, servesSince time.Duration
+	// bootOfGuard has bootedAt for each incarnation of guard.
+	bootOfGuard map[uint64]time.Duration
 
 	// On disk, beside the log.
 	incarnation uint64
@@ -284,6 +286,10 @@ func (n *node) startGuard() {
 			Rebooted: !n.guardRan, Record: n.record, Boot: n.bootNumber(),
 		})
 		n.guardRan = true
+		if n.bootOfGuard == nil {
+			n.bootOfGuard = map[uint64]time.Duration{}
+		}
+		n.bootOfGuard[n.incarnation] = n.bootedAt
 		n.tell("guard %d runs", n.incarnation)
 		n.guardOut()
 		if n.proc != nil && n.proc.alive && n.engine != nil {
