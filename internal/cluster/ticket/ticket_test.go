@@ -80,6 +80,23 @@ func TestTakeoverWithinFiveSeconds(t *testing.T) {
 	})
 }
 
+func TestSiteThatFellBehindTakesNothing(t *testing.T) {
+	simulate(t, 20, func(w *world) {
+		holder, behind := w.sites()[0], w.sites()[1]
+		w.isolate(behind)
+		w.run(time.Second) // the holder drops it from the list, and answers flushes without it
+		holder.down = true
+		for _, other := range w.sites()[2:] {
+			other.setWish(ticket.Wish{}) // it votes, and does not compete
+		}
+		clear(w.cut)
+		w.run(10 * time.Second)
+		if w.server() == behind {
+			w.fail("T8: %s serves without a place on the list", behind.key)
+		}
+	})
+}
+
 func TestPlannedMoveSkipsTheWait(t *testing.T) {
 	simulate(t, 40, func(w *world) {
 		to := w.sites()[1]
