@@ -732,6 +732,9 @@ components:
           description: 'Of the leader: the step of the cluster''s orders on who acknowledges that is in force. One of those nodes has all that was committed before. 0: none is.'
           format: uint64
           type: string
+        delay:
+          description: 'Of a follower: why it applies changes late, and so would not follow a new leader at once. Empty: it does not.'
+          type: string
         empty:
           description: The node has no database yet.
           type: boolean
@@ -3474,6 +3477,9 @@ components:
         applied:
           description: How far it has applied that. Unlike the position, this never goes back by a restart.
           format: uint64
+          type: string
+        delay:
+          description: 'In a Leadership: the delay of the follower''s own bid.'
           type: string
         node:
           type: string

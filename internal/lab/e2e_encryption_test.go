@@ -98,6 +98,8 @@ func TestEncryptedClusterFS(t *testing.T) {
 	t.Log("the server does not follow the master to a node without the key")
 	r.says("n1", "until holdfast fs show /run/home | grep -qx 'Server: *n1'; do sleep 0.2; done")
 	r.says("n2", "cp "+clusterKeys+" keys.pem; echo damaged >"+clusterKeys)
+	r.says("n1", "if holdfast group drill fs-vault-home --node n2; then exit 1; fi", "can't be unlocked")
+	r.says("n1", "until holdfast status | grep -q 'could not become its server'; do sleep 0.2; done")
 	r.says("n2", "holdfast dg master vault --to n2")
 	r.says("n1", "until grep -rqsD skip 'the server stays here' "+r.Dir()+"/nodes/n1; do sleep 0.2; done")
 	r.says("n1", "date >/run/home/later; sync /run/home/later")

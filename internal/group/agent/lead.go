@@ -35,7 +35,7 @@ func (x *resource) takeBid(now time.Duration, res Result) {
 	}
 	b := proto.CloneOf(res.Bid)
 	b.Ballot = x.ballot
-	for _, text := range []*string{&b.Refusal, &b.CatchUpFailure, &b.Unprotected, &b.Hazard} {
+	for _, text := range []*string{&b.Refusal, &b.CatchUpFailure, &b.Unprotected, &b.Hazard, &b.Delay} {
 		*text = fit(*text, maxMessage)
 	}
 	leads := x == x.g.leader && res.State == online

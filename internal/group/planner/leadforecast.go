@@ -47,7 +47,7 @@ func hasLeaderGroups(s *statepb.State) bool {
 func leadership(w *model.Instance, h *model.Spot) *v1.Leadership {
 	lead, own := w.Book.GetLead(), w.LastBid(h.Node)
 	out := &v1.Leadership{Replication: lead.GetReplication(), Position: lead.GetPosition(),
-		Followers: lead.GetFollowers(), Synchronous: lead.GetHolders(),
+		Followers: followersWithDelays(w), Synchronous: lead.GetHolders(),
 		Hazard: cmp.Or(own.GetUnprotected(), own.GetHazard())}
 	out.CommitsWait = placement.Record(w).CommitsWait(own)
 
@@ -81,6 +81,16 @@ func leadership(w *model.Instance, h *model.Spot) *v1.Leadership {
 		out.Failover += ", but " + hazard
 	}
 	return out
+}
+
+// followersWithDelays adds to the leader's report what only each follower knows.
+func followersWithDelays(w *model.Instance) (all []*v1.Follower) {
+	for _, reported := range w.Book.GetLead().GetFollowers() {
+		f := proto.CloneOf(reported)
+		f.Delay = w.LastBid(f.GetNode()).GetDelay()
+		all = append(all, f)
+	}
+	return all
 }
 
 // noFailoverFrom says why no ballot would open after the loss of a node; empty: one would.

@@ -228,6 +228,13 @@ func (d *drill) actions(r *v1.Resource) (out []string) {
 	return out
 }
 
+// drillsOnline says whether a resource is checked although it runs. In a parallel group it may have to do the work of
+// another node.
+func (d *drill) drillsOnline(r *v1.Resource) bool {
+	t := d.GetTypes()[r.GetType()]
+	return d.g.GetParallel() && t.GetBundled() && slices.Contains(t.GetSupportedActions(), terms.DrillAction)
+}
+
 // resources runs the checks of all resources that are not online there.
 func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 	type run struct {
@@ -237,7 +244,7 @@ func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 	var runs []run
 	for _, r := range d.g.GetResources() {
 		st := d.GetGroupStatus()[d.g.GetName()].GetNodes()[d.node].GetResources()[r.GetName()]
-		actions := d.actions(r)
+		actions, runsThere := d.actions(r), online(st) && !d.drillsOnline(r)
 		switch {
 		case r.Enabled != nil && !r.GetEnabled():
 			d.found("", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_NONE, "it is disabled")
@@ -245,14 +252,14 @@ func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 			d.found("monitor", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED, "it is there")
 		case d.operations(r) == v1.Operations_OPERATIONS_NONE:
 			d.found("monitor", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, cmp.Or(st.GetMessage(), "it is "+stateWord(st.GetState())+" there"))
-		case online(st):
+		case runsThere:
 			d.found("monitor", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED, "it is online there already")
 		case len(actions) == 0:
 			d.found("", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_NONE,
 				"its type has no check (an action called "+strings.Join(drillActions,
 					" or ")+", or ending in "+drillSuffix+")")
 		}
-		if d.operations(r) == v1.Operations_OPERATIONS_NONE || online(st) || r.Enabled != nil && !r.GetEnabled() {
+		if d.operations(r) == v1.Operations_OPERATIONS_NONE || runsThere || r.Enabled != nil && !r.GetEnabled() {
 			continue
 		}
 		for _, a := range actions {

@@ -47,13 +47,17 @@ func (j *judge) whyWaiting(fs *v1.ClusterFS) string {
 
 func (j *judge) mount(name string, m *v1.ClusterFSMount) {
 	a := args{"name": name, "node": m.GetNode(), "resource": m.GetResource(), "why": m.GetMessage()}
+	status := j.on(m.GetGroup(), m.GetNode()).GetResources()[m.GetResource()]
 	switch {
 	case m.GetState() == states.MountFaulted:
 		j.add(mountLost, a).cause = j.ofGroup[m.GetGroup()]
 	case !m.GetMounted():
 	case m.GetMessage() != "":
 		j.add(mountImpaired, a).cause = j.ofGroup[m.GetGroup()]
-	case j.on(m.GetGroup(), m.GetNode()).GetResources()[m.GetResource()].GetRestarts() > 0:
+	case status.GetUnready() != "":
+		a["why"] = "the node could not become its server: " + status.GetUnready()
+		j.add(mountImpaired, a)
+	case status.GetRestarts() > 0:
 		j.add(mountRenewed, a) // an expelled node mounts again at once
 	}
 }

@@ -71,16 +71,29 @@ func (f *Facts) ofFollowers(group string, lost ...string) []*v1.Evidence {
 	if at < 0 || f.Groups[at].GetLeadership().GetReplication() != v1.Replication_REPLICATION_STRICT {
 		return nil
 	}
-	copies := []string{f.Groups[at].GetNode()}
+	// A follower that replays late goes on receiving from its leader, but is slow to turn to another one.
+	prompt, late := 0, []string{}
+	leaderStays := !slices.Contains(lost, f.Groups[at].GetNode())
+	if leaderStays {
+		prompt++
+	}
 	for _, follower := range f.Groups[at].GetLeadership().GetFollowers() {
-		if s := follower.GetState(); s == v1.Follower_STATE_CURRENT || s == v1.Follower_STATE_BEHIND {
-			copies = append(copies, follower.GetNode())
+		s := follower.GetState()
+		switch {
+		case s != v1.Follower_STATE_CURRENT && s != v1.Follower_STATE_BEHIND:
+		case slices.Contains(lost, follower.GetNode()):
+		case follower.GetDelay() != "" && !leaderStays:
+			late = append(late, follower.GetNode()+" follows a new leader late: "+follower.GetDelay())
+		default:
+			prompt++
 		}
 	}
-	copies = slices.DeleteFunc(copies, func(node string) bool { return slices.Contains(lost, node) })
 	found := seen
-	if len(copies) < 2 {
+	switch {
+	case prompt+len(late) < 2:
 		found = finding{broken, "commits would wait, since no follower would be left"}
+	case prompt < 2:
+		found = finding{unproven, "commits may wait, since " + late[0]}
 	}
 	return []*v1.Evidence{takesCommits.evidence(group, "", found)}
 }

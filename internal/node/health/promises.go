@@ -103,6 +103,7 @@ func (l *loss) survival(g *v1.Group) *v1.Promise {
 			isPlaced.evidence(group, "", l.placement(group)))
 	}
 	evidence = append(evidence, l.ofArrivals(g)...)
+	evidence = append(evidence, l.ofOtherInstances(g, l.node)...)
 	evidence = append(evidence, l.ofFollowers(group, l.node)...)
 	for _, child := range l.required(g) {
 		evidence = append(evidence, childSurvives.evidence(child.GetName(), "", weakest(l.survival(child))))
@@ -117,6 +118,25 @@ func (l *loss) ofArrivals(g *v1.Group) (evidence []*v1.Evidence) {
 	for _, target := range arrivals(l.moves[group]) {
 		evidence = append(evidence, canVote.evidence(group, target, l.voter(target)),
 			isDrilled.evidence(group, target, l.drill(g, target)), isSound.evidence(group, target, l.sound(g, target)))
+	}
+	return evidence
+}
+
+// ofOtherInstances is the evidence about the nodes on which a parallel group stays. They take on the work of the lost
+// ones, as a cluster file system's next server does, so it is not enough that they run now.
+func (f *Facts) ofOtherInstances(g *v1.Group, lost ...string) (evidence []*v1.Evidence) {
+	homes := f.homes(g)
+	isLost := func(node string) bool { return slices.Contains(lost, node) }
+	if !g.GetParallel() || !slices.ContainsFunc(homes, isLost) {
+		return nil
+	}
+	for _, node := range slices.DeleteFunc(homes, isLost) {
+		for _, r := range g.GetResources() {
+			if why := f.on(g.GetName(), node).GetResources()[r.GetName()].GetUnready(); why != "" {
+				found := finding{unproven, r.GetName() + ": " + why}
+				evidence = append(evidence, isDrilled.evidence(g.GetName(), node, found))
+			}
+		}
 	}
 	return evidence
 }

@@ -132,6 +132,7 @@ func (z *zoneLoss) survival(g *v1.Group) *v1.Promise {
 	}
 	// A group also moves from outside the zone, if it must follow one that it requires.
 	evidence = append(evidence, cmp.Or(left, z.ofNode(z.moves[group].GetBefore())).ofArrivals(g)...)
+	evidence = append(evidence, z.ofOtherInstances(g, z.members()...)...)
 	evidence = append(evidence, z.ofFollowers(group, z.members()...)...)
 	for _, child := range z.required(g) {
 		evidence = append(evidence, childSurvives.evidence(child.GetName(), "", weakest(z.survival(child))))

@@ -140,3 +140,30 @@ func TestStrictReplicationNeedsAFollower(t *testing.T) {
 		}
 	}
 }
+
+func TestDelayedFollowerCountsOnlyUnderItsPresentLeader(t *testing.T) {
+	const current = v1.Follower_STATE_CURRENT
+	f := inZones("abc", &v1.VolumeZones{})
+	f.Groups[0].Node = "n1"
+	f.Groups[0].Leadership = &v1.Leadership{Replication: v1.Replication_REPLICATION_STRICT,
+		Followers: []*v1.Follower{{Node: "n2", State: current}, {Node: "n3", State: current, Delay: "it is paused"}}}
+	for lost, want := range map[string]v1.Assurance{"n1": unproven, "n2": proven, "n3": proven} {
+		if got := f.ofFollowers("shop", lost)[0]; got.GetState() != want {
+			t.Errorf("without %s: %v", lost, got)
+		}
+	}
+}
+
+func TestParallelGroupNeedsTheDrillsOfTheNodesThatStay(t *testing.T) {
+	f := inZones("abc", &v1.VolumeZones{})
+	f.State.Groups["shop"].Parallel = true
+	f.on("shop", "n2").Want = v1.Want_WANT_ONLINE
+	f.status("shop", "n2").State = v1.ResourceState_RESOURCE_STATE_ONLINE
+	if doubts := doubtsOf(f); doubts != "" {
+		t.Fatalf("with good drills: %s", doubts)
+	}
+	f.status("shop", "n1").Unready = "volume shop/data can't be unlocked"
+	if doubts := doubtsOf(f); doubts != "drill UNPROVEN" {
+		t.Errorf("with a failed drill: %q", doubts)
+	}
+}

@@ -3157,7 +3157,9 @@ type Bid struct {
 	// The node has no database yet.
 	Empty bool `protobuf:"varint,14,opt,name=empty,proto3" json:"empty,omitempty"`
 	// The same in all copies of one database, as PostgreSQL's system identifier is; 0: not told.
-	Identity      uint64 `protobuf:"varint,15,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity uint64 `protobuf:"varint,15,opt,name=identity,proto3" json:"identity,omitempty"`
+	// Of a follower: why it applies changes late, and so would not follow a new leader at once. Empty: it does not.
+	Delay         string `protobuf:"bytes,16,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3297,6 +3299,13 @@ func (x *Bid) GetIdentity() uint64 {
 	return 0
 }
 
+func (x *Bid) GetDelay() string {
+	if x != nil {
+		return x.Delay
+	}
+	return ""
+}
+
 // Follower is a copy as its leader sees it.
 type Follower struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3305,7 +3314,9 @@ type Follower struct {
 	// How far it has stored the data. 0: not known.
 	Position uint64 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
 	// How far it has applied that. Unlike the position, this never goes back by a restart.
-	Applied       uint64 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
+	Applied uint64 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
+	// In a Leadership: the delay of the follower's own bid.
+	Delay         string `protobuf:"bytes,5,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3366,6 +3377,13 @@ func (x *Follower) GetApplied() uint64 {
 		return x.Applied
 	}
 	return 0
+}
+
+func (x *Follower) GetDelay() string {
+	if x != nil {
+		return x.Delay
+	}
+	return ""
 }
 
 // Event is something that happened. Numbers have no gaps; the replicated state keeps the last 1,000, and each node
@@ -4369,7 +4387,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"DisksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x04\n" +
 	"\x03Bid\x12\x16\n" +
 	"\x06ballot\x18\x01 \x01(\x04R\x06ballot\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12\x1e\n" +
@@ -4389,12 +4407,14 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\vunprotected\x18\f \x01(\tR\vunprotected\x12\x16\n" +
 	"\x06hazard\x18\r \x01(\tR\x06hazard\x12\x14\n" +
 	"\x05empty\x18\x0e \x01(\bR\x05empty\x12\x1a\n" +
-	"\bidentity\x18\x0f \x01(\x04R\bidentity\"\xdf\x01\n" +
+	"\bidentity\x18\x0f \x01(\x04R\bidentity\x12\x14\n" +
+	"\x05delay\x18\x10 \x01(\tR\x05delay\"\xf5\x01\n" +
 	"\bFollower\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.holdfast.v1.Follower.StateR\x05state\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x04R\bposition\x12\x18\n" +
-	"\aapplied\x18\x04 \x01(\x04R\aapplied\"V\n" +
+	"\aapplied\x18\x04 \x01(\x04R\aapplied\x12\x14\n" +
+	"\x05delay\x18\x05 \x01(\tR\x05delay\"V\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_CURRENT\x10\x01\x12\x10\n" +

@@ -25,7 +25,7 @@ const ballotInterval = 200 * time.Millisecond
 
 // describeStandby completes the bid of a standby, and says how soon it has to be asked again; 0: as usual.
 func (p postgres) describeStandby(ctx context.Context, s standing, bid *v1.Bid) (recheck time.Duration) {
-	bid.Idle, bid.CatchesUp = !s.streaming, true
+	bid.Idle, bid.CatchesUp, bid.Delay = !s.streaming, true, s.delay()
 	missing, _ := p.missingSlots(ctx) // in a failover, they only decide between copies with the same data
 	hazards := slices.DeleteFunc([]string{slotHazard(missing), s.mistakeHazard(), p.roomHazard()},
 		func(hazard string) bool { return hazard == "" })
@@ -46,6 +46,17 @@ func (p postgres) describeStandby(ctx context.Context, s standing, bid *v1.Bid) 
 		return leaderInterval
 	}
 	return ballotInterval
+}
+
+// delay says why a standby would not follow a new leader at once: it connects only after it has replayed its log.
+func (s standing) delay() string {
+	switch {
+	case s.paused:
+		return "its replay is paused"
+	case s.delayed:
+		return "it has a recovery_min_apply_delay"
+	}
+	return ""
 }
 
 // mistakeHazard warns of settings that the server can neither reload nor start with; empty: it can.

@@ -62,6 +62,11 @@ func TestPostgreSQLHeldPromotion(t *testing.T) {
 		t.Fatalf("after its restart: %+v", res)
 	}
 
+	// The cluster learns of a follower that would be late for a new leader.
+	a.append("postgresql.conf", "recovery_min_apply_delay = 1ms")
+	a.restart()
+	a.bids("tells its delay", func(b *v1.Bid) bool { return strings.Contains(b.GetDelay(), "apply_delay") })
+
 	// A mistake in the settings is told before it fails a promotion.
 	a.append("postgresql.conf", "work_mme = 8MB")
 	if bid := a.must(agent.Role).Bid; !strings.Contains(bid.GetHazard(), "unrecognized configuration parameter") {

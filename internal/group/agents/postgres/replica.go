@@ -55,6 +55,8 @@ type standing struct {
 	applied uint64
 	// delayed: it replays late on purpose. hasTarget: somebody else has started it to replay only up to some point.
 	delayed, hasTarget bool
+	// paused: it replays nothing until somebody resumes it.
+	paused bool
 	// mistake in its configuration files, because of which it takes no new settings; empty: there is none.
 	mistake string
 	// sender is the endpoint from which it receives the log.
@@ -66,7 +68,8 @@ const standingQuery = `SELECT pg_is_in_recovery(), pg_last_wal_receive_lsn() IS 
 	current_setting('recovery_min_apply_delay') <> '0',
 	EXISTS (SELECT FROM pg_settings WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> ''),
 	(SELECT translate(concat(sourcefile, ':', sourceline, ': ', error), E'|\n', '  ') FROM pg_file_settings
-		WHERE error ~ '^(unrecognized configuration|syntax error|could not open)' LIMIT 1)
+		WHERE error ~ '^(unrecognized configuration|syntax error|could not open)' LIMIT 1),
+	CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END
 	FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver ON true`
 
 // positionQuery answers as IDENTIFY_SYSTEM does, except for the timeline.
@@ -86,12 +89,13 @@ func (p postgres) standing(ctx context.Context) (s standing, err error) {
 	if err != nil {
 		return s, err
 	}
-	if len(rows) != 2 || len(rows[0]) != 9 || len(rows[1]) < 3 {
+	if len(rows) != 2 || len(rows[0]) != 10 || len(rows[1]) < 3 {
 		return s, fmt.Errorf("psql answers %q", rows)
 	}
 	f, system := rows[0], rows[1]
 	s = standing{standby: f[0] == "t", replayed: f[1] == "t", streaming: f[2] == "t",
-		timeline: uint64(attr.Number(system[1])), delayed: f[6] == "t", hasTarget: f[7] == "t", mistake: f[8]}
+		timeline: uint64(attr.Number(system[1])), delayed: f[6] == "t", hasTarget: f[7] == "t", mistake: f[8],
+		paused: f[9] == "t"}
 	if s.timeline == 0 {
 		s.timeline = p.lastSegment().timeline
 	}

@@ -104,13 +104,16 @@ func runCFSMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	return m.run(ctx, c, m)
 }
 
-func drillCFSMount(_ context.Context, a map[string]string, d *host.Findings) {
+func drillCFSMount(ctx context.Context, a map[string]string, d *host.Findings) {
 	m := cfsMountOf(d.Host.Place(d.Key), a)
 	if err := m.checkNode(); err != nil && !m.ordered() {
 		d.Fails("%v", err)
 		return
 	}
 	d.OK("this node has FUSE, and %s is free", m.point)
+	// Any node that mounts it may become its server. So this lack also counts while the resource is online.
+	VolumeManager(d.Host).drillVolumeKey(ctx, m.volume, d)
+	d.Unready = strings.Join(d.Bad, "; ")
 }
 
 // checkNode finds what would keep the file system from being mounted here.

@@ -68,7 +68,7 @@ func DrillDiskGroup(ctx context.Context, name string, d *host.Findings) {
 	case i >= 0 && unseen == "":
 		seen := fmt.Sprintf("the disks of group %s can be seen", name)
 		d.OK("%s", strings.Join(append([]string{seen}, r.Groups[i].Conditions...), "; "))
-		v.drillKeys(ctx, r.Groups[i], d)
+		v.drillKeys(ctx, r.Groups[i], "", d)
 	case d.Awaits("ISCSISession"):
 		d.OK("its disks appear when a session is open")
 	case unseen != "":

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -10,8 +11,20 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
-// drillKeys has the node unlock the encrypted volumes of a disk group, as it would after a boot.
-func (v volumes) drillKeys(ctx context.Context, g *v1.DiskGroupInfo, d *host.Findings) {
+// drillVolumeKey is for one volume, GROUP/VOLUME. Other resources report a vold that does not answer.
+func (v volumes) drillVolumeKey(ctx context.Context, volume string, d *host.Findings) {
+	name, _, _ := strings.Cut(volume, "/")
+	all, _ := v.groups.List(ctx, &v1.ListDiskGroupsRequest{})
+	for _, g := range all.GetGroups() {
+		if g.GetName() == name && g.GetShared() {
+			v.drillKeys(ctx, g, volume, d)
+		}
+	}
+}
+
+// drillKeys has the node unlock the encrypted volumes of a disk group, as it would after a boot. If only is not empty,
+// just that volume counts.
+func (v volumes) drillKeys(ctx context.Context, g *v1.DiskGroupInfo, only string, d *host.Findings) {
 	if g.GetLevel() < terms.EncryptionLevel {
 		return
 	}
@@ -25,6 +38,9 @@ func (v volumes) drillKeys(ctx context.Context, g *v1.DiskGroupInfo, d *host.Fin
 		return
 	}
 	for _, volume := range m.GetVolumes() {
+		if only != "" && volume.GetVolume() != only {
+			continue
+		}
 		for _, proof := range volume.GetNodes() {
 			if proof.GetObstacle() == "" {
 				d.OK("volume %s can be unlocked", volume.GetVolume())
