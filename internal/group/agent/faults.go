@@ -86,7 +86,7 @@ func (r *Runtime) cleanFailed(x *resource, now time.Duration) {
 
 // restartable: once it has been cleaned it is restarted in place.
 func (x *resource) restartable() bool {
-	return x.then == thenRestart && x.mayRun() && x.restarts < x.limits.restart
+	return x.then == thenRestart && x.mayRun() && x.restarts < x.limits.restart && x.mayRepeatStart()
 }
 
 func (r *Runtime) cleanSucceeded(x *resource, now time.Duration) {
@@ -98,7 +98,7 @@ func (r *Runtime) cleanSucceeded(x *resource, now time.Duration) {
 		x.failure = account{}
 		r.wentOffline(x, now)
 		return
-	case x.then == thenRetry && wanted && x.attempts <= x.limits.onlineRetry:
+	case x.then == thenRetry && wanted && x.attempts <= x.limits.onlineRetry && x.mayRepeatStart():
 		x.phase, x.due = starting, never
 		r.setState(x, now, offline)
 		return

@@ -96,6 +96,10 @@ func (r *Runtime) leaderOf(x *resource) *resource {
 	return nil
 }
 
+// mayRepeatStart is false for a Leader whose copies count generations. A second promotion by the same order would begin
+// one that the cluster has not issued, and may give to another node.
+func (x *resource) mayRepeatStart() bool { return x != x.g.leader || x.g.Duties.Generation == 0 }
+
 // partnerBusy says that x must wait for a call of its partner. x is looked at again when a call ends.
 func (r *Runtime) partnerBusy(x *resource) bool {
 	partner := r.leaderOf(x)
