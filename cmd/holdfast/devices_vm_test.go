@@ -187,8 +187,11 @@ func attachVolume(t *testing.T, name, kind string, flags ...string) (device stri
 	if err == nil {
 		device, err = filepath.EvalSymlinks(link)
 	}
-	prefix := map[string]string{"kernel-nbd": "/dev/nbd", "ublk": "/dev/ublkb", "auto": "/dev/ublkb"}[kind]
-	if err != nil || !strings.HasPrefix(device, cmp.Or(prefix, "/dev/loop")) {
+	prefixes := map[string]string{"kernel-nbd": "/dev/nbd", "ublk": "/dev/ublkb"}
+	if _, err := os.Stat("/dev/ublk-control"); err == nil {
+		prefixes["auto"] = prefixes["ublk"]
+	}
+	if err != nil || !strings.HasPrefix(device, cmp.Or(prefixes[kind], "/dev/loop")) {
 		t.Fatalf("%s: %s, %s, %v", kind, link, device, err)
 	}
 	return device
