@@ -50,7 +50,7 @@ checks:
 - title: a database may be called as the service
   firstNode: true
   script: |
-    case $name in postgres | template[01] | public | none | pg_*)
+    case $name in postgres | template[01] | public | none | pg | pg_*)
       echo "PostgreSQL reserves the name $name: choose another"; exit 1
     esac
 - title: no instance of the distribution is in use
