@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
@@ -228,14 +229,8 @@ func (d *drill) actions(r *v1.Resource) (out []string) {
 	return out
 }
 
-// drillsOnline says whether a resource is checked although it runs. In a parallel group it may have to do the work of
-// another node.
-func (d *drill) drillsOnline(r *v1.Resource) bool {
-	t := d.GetTypes()[r.GetType()]
-	return d.g.GetParallel() && t.GetBundled() && slices.Contains(t.GetSupportedActions(), terms.DrillAction)
-}
-
-// resources runs the checks of all resources that are not online there.
+// resources runs the checks of all resources that are not online there. The mount of a cluster file system is checked
+// anyway, since its node may have to become the server.
 func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 	type run struct {
 		r      *v1.Resource
@@ -244,7 +239,7 @@ func (d *drill) resources(ctx context.Context, limit time.Duration) error {
 	var runs []run
 	for _, r := range d.g.GetResources() {
 		st := d.GetGroupStatus()[d.g.GetName()].GetNodes()[d.node].GetResources()[r.GetName()]
-		actions, runsThere := d.actions(r), online(st) && !d.drillsOnline(r)
+		actions, runsThere := d.actions(r), online(st) && r.GetType() != clusterfs.MountType
 		switch {
 		case r.Enabled != nil && !r.GetEnabled():
 			d.found("", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_NONE, "it is disabled")
