@@ -679,8 +679,8 @@ func TestMirrorUnderChaos(t *testing.T) {
 	}
 	seen := map[string]int{}
 	// The first ones have a returning plex with old checksums, a read while the only disk forgets, and a second
-	// loss after a reported one.
-	for _, seed := range slices.AppendSeq([]uint64{260, 396, 102}, fixedseed.Seeds(30)) {
+	// loss after a reported one. In the fourth, the only disk forgets a write whose checksums a worker still takes.
+	for _, seed := range slices.AppendSeq([]uint64{260, 396, 102, 66051697930405}, fixedseed.Seeds(30)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, false, seen) })
 	}
 	t.Log(seen)

@@ -58,6 +58,8 @@ type writeLeg struct {
 	block.Request
 	w    *write
 	plex *plex
+	// flushFailures is the plex's flushFailures when the write was sent.
+	flushFailures int
 }
 
 func (m *mirror) write(r *block.Request) {
@@ -219,6 +221,7 @@ func (w *write) send() {
 		w.legs = w.legs[:len(w.legs)+1]
 		l := &w.legs[len(w.legs)-1]
 		l.plex = p
+		l.flushFailures = p.flushFailures
 		l.Owner = l
 		l.Until = &w.until
 		l.w = w
@@ -297,12 +300,23 @@ func (w *write) legsDone() {
 		m.sums.write(w.from, w.to, data)
 		w.sumEnds(data)
 	}
-	if w.missed == 0 {
+	// A flush can fail between the disks' answers and the checksums. Its regions must then stay in recovery.
+	if w.missed == 0 && !w.mayBeForgotten() {
 		m.copy.covered(w.from, w.to)
 	}
 	w.stage = wantsDetach
 	w.repairs = m.maps.repairs.made
 	w.resume()
+}
+
+// mayBeForgotten reports whether a flush has failed on a plex since the piece was sent. Its disk may have dropped it.
+func (w *write) mayBeForgotten() bool {
+	for i := range w.legs {
+		if l := &w.legs[i]; l.flushFailures != l.plex.flushFailures {
+			return true
+		}
+	}
+	return false
 }
 
 // resolveOutcome decides an operation that only some plexes may have done. If a whole plex has done it, those that
