@@ -633,6 +633,8 @@ func (c *copier) again(region int64) {
 		return
 	}
 	c.copied = slices.DeleteFunc(c.copied, func(r copiedRegion) bool { return r.region == region })
+	// Else the retry would later take it out of given while it waits for a flush, and hide it from this function.
+	c.failed = slices.DeleteFunc(c.failed, func(r int64) bool { return r == region })
 	i := slices.IndexFunc(c.open, func(o openRegion) bool { return o.region == region })
 	if i >= 0 {
 		c.open[i].failed = true // it is done again after its end
