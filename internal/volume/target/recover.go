@@ -91,13 +91,8 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	if m.sums != nil {
 		m.sums.unsure = m.summed&^truth.checked != 0
 	}
-	if m.countWhole() == 0 { // those that had more are away: what is here counts, and is made alike
-		for _, q := range p.plexes {
-			if q.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
-				m.recovery.or(m.missing[q.number])
-				m.missing[q.number] = nil
-			}
-		}
+	if m.countWhole() == 0 { // those that had more are away
+		m.acceptWhatIsHere(found, truth)
 	}
 	for _, f := range found {
 		n := f.plex.number
@@ -110,6 +105,39 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 		}
 	}
 	return nil
+}
+
+// acceptWhatIsHere makes the ACTIVE plexes count as whole, and has them made alike where they lack something.
+//
+// A disk with an old map may have been restored from a copy, and must not overwrite what the others have. It may also
+// have lost only its last map, so it still counts where they lack something.
+func (m *mirror) acceptWhatIsHere(found []foundMap, truth *image) {
+	var current, old []*plex
+	for _, p := range m.plexes {
+		hasOldMap := func(f foundMap) bool { return f.plex == p && f.image != nil && f.image.seq < truth.had[p.number] }
+		switch {
+		case p.state != tablepb.PlexState_PLEX_STATE_ACTIVE:
+		case slices.ContainsFunc(found, hasOldMap):
+			old = append(old, p)
+		default:
+			current = append(current, p)
+		}
+	}
+	if len(current) == 0 {
+		current, old = old, nil
+	}
+	lacked := newBitmap(m.regions)
+	for _, p := range current {
+		lacked.or(m.missing[p.number])
+		m.missing[p.number] = nil
+	}
+	m.recovery.or(lacked)
+	for _, p := range old {
+		m.missing[p.number].andNot(lacked)
+		if m.missing[p.number].empty() {
+			m.missing[p.number] = nil
+		}
+	}
 }
 
 // believeOwnLack adds what a returning plex lacks by its own word. A table may have found its disk to be an old copy,
