@@ -678,15 +678,7 @@ func TestMirrorUnderChaos(t *testing.T) {
 		return
 	}
 	seen := map[string]int{}
-	// The first ones have a returning plex with old checksums, a read while the only disk forgets, and a second
-	// loss after a reported one.
-	known := []uint64{
-		260, 396, 102,
-		66051697930405, // the only disk forgets a write whose checksums a worker still takes
-		66051697930332, // it forgets a write to a region whose copy had failed before
-		66051697931119, // an old disk returns beside one that lacks a region
-	}
-	for _, seed := range slices.AppendSeq(known, fixedseed.Seeds(30)) {
+	for _, seed := range slices.AppendSeq(slices.Clone(knownSeeds), fixedseed.Seeds(30)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, false, seen) })
 	}
 	t.Log(seen)
