@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
@@ -196,10 +197,24 @@ func (p *Path) Resume(q *iodpb.ResumeRequest) (resumed []Resumed, err error) {
 			continue
 		}
 		resumed = append(resumed, Resumed{v, v.Info().Size})
+		v.SetHelpers(p.helpersIn(v.next))
 		v.resume()
 	}
 	p.Tidy()
 	return resumed, nil
+}
+
+// helpersIn returns the logs and the cache that a table names.
+func (p *Path) helpersIn(t *tablepb.Table) (helpers []*target.Volume) {
+	for _, id := range [][]byte{t.GetSnapshots().GetLog(), t.GetSnapshots().GetCache(), t.GetBinding().GetLog()} {
+		if len(id) == 0 {
+			continue
+		}
+		if helper, err := p.Find(id); err == nil {
+			helpers = append(helpers, helper.Volume)
+		}
+	}
+	return helpers
 }
 
 // resume with the prepared table.

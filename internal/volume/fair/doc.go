@@ -4,7 +4,7 @@
 // small request of its neighbours wait for 32 MiB. This package keeps such a backlog in front of the disk, where others
 // can pass it. docs/design/fairness.md has the reasons.
 //
-//	Q1  The requests of a disk's only user go straight to the disk.
+//	Q1  The requests of a disk's only user go straight to the disk. So do those of its logs and its cache.
 //	Q2  A volume gives way if it has had more than its share, or if a volume of higher priority uses the disk. Copies
 //	    and scrubs give way to all users.
 //	Q3  Those who give way send small pieces. Together they have no more at the disk than it serves without a queue.

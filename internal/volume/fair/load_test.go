@@ -72,6 +72,7 @@ type load struct {
 	pause time.Duration
 
 	rig    *rig
+	share  *Share // nil: the load has no queue
 	device block.Device
 	next   int64
 	took   []time.Duration
@@ -87,6 +88,7 @@ var (
 func (r *rig) add(l load) *load {
 	share := r.disks.NewShare()
 	share.SetPriority(l.priority)
+	l.share = share
 	return r.addOn(share.Of(r.model), l)
 }
 
@@ -126,11 +128,17 @@ func (a *asking) ask() {
 	}
 	l.next += l.size
 	a.since = l.rig.loop.Now()
+	if l.share != nil {
+		l.share.Enter()
+	}
 	l.device.Submit(&a.Request)
 }
 
 func (a *asking) Completed(*block.Request) {
 	l, loop := a.load, a.load.rig.loop
+	if l.share != nil {
+		l.share.Leave()
+	}
 	l.took = append(l.took, loop.Now()-a.since)
 	if l.pause == 0 {
 		a.ask()

@@ -89,7 +89,7 @@ func (q *queue) submit(f *flow, r *block.Request) {
 		f.active = true
 		q.active = append(q.active, f)
 	}
-	alone := len(q.active) == 1 && f.first == nil
+	alone := f.first == nil && q.hasAlone(f, now)
 	if alone || f.share.hurried {
 		q.disk.Submit(r)
 		return

@@ -26,6 +26,7 @@ func newCrowded() *crowded {
 	c.disk.Jitter = 100 * time.Microsecond
 	c.disks = NewDisks(c.loop)
 	c.share = c.disks.NewShare()
+	c.share.Enter()
 	c.lane = c.share.Of(c.disk)
 	rival := c.disks.NewShare()
 	rival.SetPriority(High)

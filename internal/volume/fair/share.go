@@ -39,6 +39,10 @@ type Share struct {
 	hurried  bool
 	// waited is when a request of the volume's users has last left a queue in which it had waited.
 	waited time.Duration
+	// inside counts the requests that the volume has not answered yet.
+	inside  int
+	helpers []*Share
+	client  client
 }
 
 // NewShare for a volume of normal priority.
@@ -113,6 +117,9 @@ func (l *lane) Submit(r *block.Request) {
 		l.queue.disk.Submit(r)
 	case r.Flags&block.Background != 0:
 		l.queue.submit(&l.background, r)
+	case l.users.share.inside == 0:
+		// The volume keeps its maps or checksums. If that counted as a user, a copy would give way to its own notes.
+		l.queue.disk.Submit(r)
 	default:
 		l.queue.submit(&l.users, r)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/fair"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -65,6 +66,15 @@ func (v *Volume) Unlimit() {
 func (v *Volume) SetAwaited(awaited bool) {
 	v.awaited = awaited
 	v.updateHurry()
+}
+
+// SetHelpers names the volume's logs and its cache. It does not give way to them at a disk that they have in common.
+func (v *Volume) SetHelpers(helpers []*Volume) {
+	var shares []*fair.Share
+	for _, h := range helpers {
+		shares = append(shares, h.share)
+	}
+	v.share.SetHelpers(shares)
 }
 
 // updateHurry keeps a volume from giving way to others while somebody waits for it to come to rest.

@@ -248,6 +248,7 @@ func (v *Volume) submit(r *block.Request, below bool) {
 	} else {
 		v.freeOps = o.next
 	}
+	v.share.Enter()
 	o.next = nil
 	o.user, o.begun = r, v.Loop.Now()
 	o.Op = r.Op
@@ -364,6 +365,7 @@ func (o *op) Completed(*block.Request) {
 func (o *op) answer(err error) {
 	v, r := o.volume, o.user
 	v.usedUntil = v.Loop.Now() + usersLinger
+	v.share.Leave()
 	if !o.uncounted {
 		took := v.Loop.Now() - o.begun
 		v.counters.InFlight--
