@@ -38,11 +38,18 @@ func (w *writer) Completed(*block.Request) {
 	w.next()
 }
 
+// copiedFirst numbers the files of the mirror that is copied. They serve no other group, and no second run: the maps
+// would know of copies that the first table does not, and the mirror would fail that plex.
+const copiedFirst = 100
+
 // copies measures how fast a mirror gets a new copy, and is scrubbed, beside a plain copy between the same files.
 func copies(ctx context.Context, o options) error {
 	var paths []string
 	for i := range 2 {
-		paths = append(paths, filepath.Join(o.dir, fmt.Sprintf("mirror-%d.img", i)))
+		paths = append(paths, filepath.Join(o.dir, fmt.Sprintf("mirror-%d.img", copiedFirst+i)))
+		if err := os.RemoveAll(paths[i]); err != nil {
+			return err
+		}
 		if err := fill(ctx, paths[i], o.size); err != nil {
 			return err
 		}
@@ -51,7 +58,7 @@ func copies(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	with := mirrorOptions{maps: true, sums: true, region: usual}
+	with := mirrorOptions{first: copiedFirst, maps: true, sums: true, region: usual}
 	v, err := mirror(ctx, loop, o, with)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"path/filepath"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
@@ -37,11 +38,19 @@ func mirror(ctx context.Context, loop *ring.Loop, o options, with mirrorOptions)
 	}
 	var v *target.Volume
 	if err := loop.Call(func() {
-		v = target.New(target.Config{Loop: loop, Disk: func(id target.ID) block.Device { return disks[id] }, Event: func(target.Event) {}})
+		disk := func(id target.ID) block.Device { return disks[id] }
+		v = target.New(target.Config{Loop: loop, Disk: disk, Event: exitIfPlexFails})
 	}); err != nil {
 		return nil, err
 	}
 	return v, load(loop, v, mirrorTable(o, with, 1, tablepb.PlexState_PLEX_STATE_ACTIVE))
+}
+
+// exitIfPlexFails, since writes would wait for ever: no vold detaches the plex here.
+func exitIfPlexFails(e target.Event) {
+	if failed, ok := e.(target.PlexFailed); ok {
+		log.Fatalf("plex %d has failed: %v; remove the files mirror-*.img, and try again", failed.Plex, failed.Err)
+	}
 }
 
 // mirrorTable with the second plex in a state.
