@@ -50,6 +50,31 @@ func TestSecondaryWithoutRoomIsUnfit(t *testing.T) {
 	c.eventually("west is usable again", func() bool { return west.show().Usable })
 }
 
+// TestSecondaryWithoutRoomHasWaysOut although its Primary is lost for good.
+func TestSecondaryWithoutRoomHasWaysOut(t *testing.T) {
+	for way, content := range map[string]string{"free space": "aa..b..c........", "force": "aa..b..c"} {
+		t.Run(way, func(t *testing.T) {
+			c, east, west := twoSites(t)
+			east.replicate(&v1.NewSecondary{})
+			east.cut = true
+			west.create("other", layout.Free(west.config())["d0"]/mib)
+			c.runFor(time.Second, nil)
+			east.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 16 * mib})
+			east.put("db", 7, 1, 'c') // after the growth in the log
+			east.cut = false
+			isUnfit(t, east, west, "can't take the Primary's last change")
+			if way == "free space" {
+				west.do(&v1.DeleteVolumeRequest{Volume: "data/other"})
+				c.eventually("west is usable again", func() bool { return west.show().Usable })
+			}
+			west.do(&v1.TakeoverReplicaRequest{Force: way == "force"})
+			c.eventually("west is the Primary", func() bool { return west.show().Role == "primary" })
+			west.has("db", content)
+			west.put("db", 1, 1, 'd')
+		})
+	}
+}
+
 func TestForcedTakeoverWithAHalfCopiedVolume(t *testing.T) {
 	c := newCountry(t)
 	c.diskSize = 128 * mib
