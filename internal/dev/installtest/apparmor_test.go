@@ -27,7 +27,8 @@ func TestAppArmor(t *testing.T) {
 		echo n1 >root/etc/hostname
 		echo '127.0.0.1 localhost n1' >root/etc/hosts
 		mkfs.ext4 -q -d root disk 4G
-		timeout 30m qemu-system-x86_64 -accel tcg -cpu max -smp 1 -m 2G -display none -nic none -serial file:console \
+		timeout 30m qemu-system-x86_64 -accel tcg -cpu max -smp 1,maxcpus=2 -m 2G \
+			-display none -nic none -serial file:console \
 			-drive file=disk,format=raw,if=virtio,cache=unsafe \
 			-kernel root/boot/vmlinuz-* -initrd root/boot/initrd.img-* \
 			-append 'root=/dev/vda rw console=ttyS0 quiet systemd.mask=serial-getty@ttyS0.service' || true`,

@@ -133,6 +133,7 @@ func (e *emulated) start() {
 		e.security + " systemd.hostname=" + m.name + " sysctl.kernel.domainname=" + m.domain
 	args := []string{
 		"-accel", "tcg", "-cpu", "Westmere", "-m", "3G", "-nodefaults", "-display", "none", "-no-reboot",
+		"-smp", "1,maxcpus=2", // or QEMU leaves out the guest's memory barriers, and a virtio queue can stand still
 		"-serial", "file:console", "-kernel", e.made + "/kernel", "-initrd", e.made + "/initrd", "-append", options,
 		"-drive", "file=root,format=qcow2,if=virtio,cache=unsafe", "-device", "virtio-rng", "-device", "virtio-scsi",
 	}
