@@ -18,6 +18,8 @@ class Holdfast:
         self.installed = self.program is not None
         # What the last command has said to people.
         self.said = ""
+        # Advice of the commands that names their flags, and what to say to a user of Ansible instead.
+        self.advice = {}
         # These would turn a command to another machine, or answer its questions.
         for name in ("HOLDFAST_API", "HOLDFAST_YES"):
             os.environ.pop(name, None)
@@ -30,6 +32,8 @@ class Holdfast:
             [self.program, *args], data=stdin or "\n", expand_user_and_vars=False
         )
         self.said = for_people(err)
+        for theirs, ours in self.advice.items():
+            self.said = self.said.replace(theirs, ours)
         if status == 0:
             return out
         if status not in tolerate:

@@ -40,6 +40,7 @@ def main():
     holdfast = Holdfast(module)
     document = dict(json.loads(module.params["document"]), kind="Service")
     name = document.get("name")
+    holdfast.advice["leave out --no-removal"] = "run the playbook with -e holdfast_allow_removal=%s" % name
     pending = module.check_mode and module.params["pending"]
     if pending and not identity(module)[0]:
         finish(module, True, ["make %s" % name])
