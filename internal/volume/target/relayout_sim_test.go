@@ -3,6 +3,7 @@ package target
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -28,7 +29,7 @@ var shapes = []string{"concat", "stripe", "summed", "mirror", "mirror-stripe", "
 type relayoutRecord struct {
 	begun, reverse, ended bool
 	border                int64
-	out                   [2 * shapeDisks]bool // by mirror: its second copy is detached
+	out                   [2 * shapeDisks]bool // by the disk of its map: that copy is detached
 }
 
 func (r relayoutRecord) goal() int64 {
@@ -46,6 +47,8 @@ type relayoutWorld struct {
 	behind   bool // the volume does not have the decided table
 	turns    int  // that are still to come
 	silent   bool // between Prepare and Resume
+	// spared is true once a first copy has failed. Its twin is then the last one, so no disk gets trouble any more.
+	spared bool
 }
 
 func newRelayoutWorld(t testing.TB, seed uint64, from, to string, turns int) *relayoutWorld {
@@ -106,8 +109,10 @@ func (r relayoutRecord) tree(shape string, d int) *tablepb.Target {
 				Sums: extentOf(d+i, relaidSize+mapLength, SumsLength(relaidSize)),
 			})
 		}
-		if r.out[d] {
-			m.Plexes[1].State = tablepb.PlexState_PLEX_STATE_DETACHED
+		for i, p := range m.Plexes {
+			if r.out[d+i] {
+				p.State = tablepb.PlexState_PLEX_STATE_DETACHED
+			}
 		}
 		return &tablepb.Target{Length: data[0].Length, Kind: &tablepb.Target_Mirror{Mirror: m}}
 	}
@@ -158,6 +163,18 @@ func (w *relayoutWorld) boot() {
 	w.vold()
 }
 
+// event lets a first copy fail only for a map that crashes have torn: its disk has no trouble.
+func (w *relayoutWorld) event(e Event) {
+	w.world.event(e)
+	if failed, ok := e.(PlexFailed); ok && failed.Plex == 0 {
+		if !errors.Is(failed.Err, errIncomplete) || w.life < 3 {
+			w.fail("a first copy fails: %v", failed.Err)
+		}
+		w.spared = true
+		clear(w.trouble)
+	}
+}
+
 func (w *relayoutWorld) crash(power bool) {
 	w.say("crash; power lost: %t", power)
 	w.loop = volsim.NewLoop(w.loop.Now())
@@ -176,7 +193,7 @@ func (w *relayoutWorld) vold() {
 	next := w.record
 	for _, e := range w.volume.Events() {
 		if e, ok := e.(PlexFailed); ok {
-			next.out[e.Mirror[15]] = true
+			next.out[uint32(e.Mirror[15])+e.Plex] = true
 		}
 	}
 	switch {
@@ -303,7 +320,7 @@ func (w *relayoutWorld) liveInChaos() {
 		clear(w.trouble)
 		if luck := w.rand.IntN(8); luck < 2 {
 			w.crash(luck == 0)
-		} else if luck < 5 {
+		} else if luck < 5 && !w.spared {
 			w.trouble[1+2*w.rand.IntN(shapeDisks)].writes = 1
 		}
 	}
