@@ -643,5 +643,18 @@ func (c *copier) again(region int64) {
 	c.given.clear(region)
 }
 
+// allAgain has all regions copied once more whose copies are not durable yet.
+func (c *copier) allAgain() {
+	c.ahead.forget()
+	for _, r := range c.copied {
+		c.given.clear(r.region)
+	}
+	c.copied = c.copied[:0]
+	for i := range c.open {
+		c.open[i].failed = true // it is done again after its end
+	}
+	c.kick()
+}
+
 // rate in bytes per second, lately.
 func (c *copier) rate() int64 { return c.meter.rate(c.m.core.Loop.Now()) }

@@ -185,6 +185,9 @@ func (m *mirror) markDirtyForRecovery() {
 	for r := written.next(0); r >= 0; r = written.next(r + 1) {
 		m.markForRecovery(r, r)
 	}
+	// What an earlier process wrote is not dirty, but the disks may have forgotten it, too. Recovery may have taken its
+	// checksums already.
+	m.copy.allAgain()
 }
 
 // persisted is called when the checksums of what was flushed are durable, too.

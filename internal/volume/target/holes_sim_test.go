@@ -2,6 +2,7 @@ package target
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -85,7 +86,7 @@ func TestThinMirrorUnderChaos(t *testing.T) {
 		return
 	}
 	seen := map[string]int{}
-	for seed := range fixedseed.Seeds(16) {
+	for _, seed := range slices.AppendSeq(slices.Clone(knownThinSeeds), fixedseed.Seeds(16)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulateThin(t, seed, false, seen) })
 	}
 	for _, k := range []string{"hole", "crash.true", "target.PlexReady", "start.new", "scrub"} {

@@ -12,3 +12,8 @@ var knownSeeds = []uint64{
 	66051697931297, // a start tears the last good map of the only whole plex
 	66051697931586, // a read in recovery finds one plex in service, which then forgets
 }
+
+// knownThinSeeds are the same for TestThinMirrorUnderChaos.
+var knownThinSeeds = []uint64{
+	49876268179117, // the only disk forgets a write of the last process, after recovery has passed its region
+}
