@@ -67,6 +67,9 @@ func review(w *model.Instance) {
 	if h = w.Home(); h != nil && !seeking {
 		watch(w, h) // a fault does not wait for an operation
 		judgeElsewhere(w, w.Home())
+		if w.Home() == nil {
+			migration.Seek(w) // ends the search now: its orders are part of what the instance waits for (P4)
+		}
 	}
 	unfrozen(w)
 	if w.Home() == nil {
