@@ -172,6 +172,11 @@ func ofOffline(w *model.Instance, op *v1.Operation) string {
 	if h := w.Home(); h != nil && h != sp && !sp.Runs() {
 		return fmt.Sprintf("%s is not online on %s: it is wanted online on %s", g, sp.Node, h.Node)
 	}
+	// The source would go on sending, so its target would be told to stop and to await the guest, in turns.
+	if h := w.Home(); h != nil && h.Takes(model.Send) && h.Migration().GetPeer() == sp.Node {
+		return fmt.Sprintf("%s is being moved from %s to %s: wait until that has ended, or stop it on both with "+
+			"holdfast group offline %[1]s", g, h.Node, sp.Node)
+	}
 	return ForDependents(w, op)
 }
 
