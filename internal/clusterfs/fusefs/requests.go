@@ -222,9 +222,11 @@ func (s *Session) setAttr(r *request) fs.Errno {
 	}
 	choosesTime := has(fuse.FATTR_ATIME) && !has(fuse.FATTR_ATIME_NOW) ||
 		has(fuse.FATTR_MTIME) && !has(fuse.FATTR_MTIME_NOW)
+	// Whoever may write can set both times to now, or truncate. Setting one time alone is for the owner.
+	setsOneTime := has(fuse.FATTR_ATIME) != has(fuse.FATTR_MTIME) && !has(fuse.FATTR_SIZE)
 	return r.answerAttr(s.Client.SetAttr(client.SetAttr{
 		Request: r.id(), File: r.NodeId, Set: set, Caller: r, ClearPrivileges: empty || has(fuse.FATTR_KILL_SUIDGID),
-		OwnerOnly: choosesTime || has(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID),
+		OwnerOnly: choosesTime || setsOneTime || has(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID),
 	}))
 }
 
