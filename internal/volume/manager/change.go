@@ -94,6 +94,10 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 	if KindOf(err) == Lost && !slices.ContainsFunc(c.Gone, kept) {
 		err = nil // nobody misses the last writes of a volume that is deleted
 	}
+	if err == nil && endsRestoreOfADevice(c) {
+		g.returning = true
+		defer func() { g.returning = false }()
+	}
 	if err == nil {
 		err = g.decide(ctx, why, c)
 	}

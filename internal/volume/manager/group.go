@@ -68,6 +68,8 @@ type group struct {
 	alignedWith uint64
 	// starting is true while align gives iod tables, and then block devices for them.
 	starting bool
+	// returning is true while a change ends a restore, and then gives the volume its block device back.
+	returning bool
 	// alignWakeups grows whenever align has a reason to run.
 	alignWakeups uint64
 	// tendWakeups grows whenever tend has a reason to look at the disks.

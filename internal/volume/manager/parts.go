@@ -89,7 +89,7 @@ func (g *group) AwaitsTables() bool {
 
 // AwaitsDevice implements [core.Observed].
 func (g *group) AwaitsDevice(state *iodpb.StateResponse) bool {
-	return g.starting && g.lacksDevice(state) || g.awaitsKey(state)
+	return (g.starting || g.returning) && g.lacksDevice(state) || g.awaitsKey(state)
 }
 
 // View implements [core.Cluster].

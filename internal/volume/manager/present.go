@@ -12,6 +12,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -95,6 +96,14 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 // lacksDevice reports whether a volume's device is pending.
 func (g *group) lacksDevice(state *iodpb.StateResponse) bool {
 	return slices.ContainsFunc(g.Config().Volumes, func(v *recordpb.Volume) bool { return g.devicePending(v, state) })
+}
+
+// endsRestoreOfADevice reports whether a change lets an attached volume be used again. Whoever has waited for the
+// restore mounts it at once.
+func endsRestoreOfADevice(c *records.Draft) bool {
+	return slices.ContainsFunc(c.Next.Volumes, func(v *recordpb.Volume) bool {
+		return v.Attached && v.Binding != nil && !layout.Rewriting(v) && layout.Rewriting(layout.ByID(c.Old, v.Id))
+	})
 }
 
 // devicePending reports whether iod serves a volume that should have a block device, and has none.

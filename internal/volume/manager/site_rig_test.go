@@ -443,8 +443,10 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 		return p.Remove(q.Volumes, func(*datapath.Volume) error { return nil }, withdraw, done)
 	case *iodpb.ExportRequest:
 		v, err := p.Find(q.Volume)
-		if address := q.GetNbdSocket().GetPath(); err == nil {
-			s.exports[v] = []*iodpb.ExportState{{Name: address, Address: address}}
+		address := cmp.Or(q.GetNbdSocket().GetPath(), q.GetBlockDevice().GetLink())
+		has := func(e *iodpb.ExportState) bool { return e.Address == address }
+		if err == nil && !slices.ContainsFunc(s.exports[v], has) {
+			s.exports[v] = append(s.exports[v], &iodpb.ExportState{Name: address, Address: address})
 		}
 		reply(&iodpb.ExportResponse{}, err)
 	case *iodpb.UnexportRequest:

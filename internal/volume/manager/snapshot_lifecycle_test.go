@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 )
 
 func (s *rigSite) cacheLength() int64 { return layout.Find(s.config(), "data.cache").Length }
@@ -70,6 +71,24 @@ func TestRestoreOfAReplicatedVolume(t *testing.T) {
 	east.reboot()
 	east.settles()
 	west.has("db", "za..b..m")
+}
+
+// TestRestoreEndsWithItsDevice: whoever has waited for the end mounts the volume at once.
+func TestRestoreEndsWithItsDevice(t *testing.T) {
+	c, east, _ := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	east.do(&v1.AttachVolumeRequest{Volume: "data/db"})
+	east.snapshot("db", "monday")
+	east.put("db", 1, 3, 'x')
+	east.resumeLag = time.Second
+	east.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"monday"}, NoUndo: true})
+	c.eventually("the restore has ended", func() bool {
+		list := east.do(&v1.ListSnapshotsRequest{Group: "data"}).(*v1.ListSnapshotsResponse)
+		return list.Snapshots[0].State != snapshot.Restoring
+	})
+	if !east.m.hasDevice(east.iodState(), east.config(), layout.Find(east.config(), "db")) {
+		t.Error("the volume has no block device yet")
+	}
 }
 
 // TestRestoreEndsWithTheRole: after a failback it would overwrite what the other site has done since.
