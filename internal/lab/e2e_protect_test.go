@@ -15,6 +15,28 @@ until [ -e stop ]; do
 done
 touch stopped`
 
+// A restore of a replicated volume takes its block device away, and freezes the other site.
+func TestProtectedRestore(t *testing.T) {
+	t.Parallel()
+	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); os.Geteuid() != 0 || len(found) == 0 {
+		t.Skip("it needs root and PostgreSQL")
+	}
+	r := newReader(t, Options{Nodes: 4, Clusters: []string{"east", "west"}, Arbiters: 1, Sample: "volumes"})
+	r.must(r.AddPoints(r.ctx))
+	r.says("n1", `truncate -s 900M d1 d2 d3 d4
+		holdfast service create postgresql shop --disk n1:$PWD/d1 --disk n2:$PWD/d2 --size 128M --dir /run/shop \
+			--address 10.77.1.150/24 --yes
+		holdfast site join >token`)
+	r.says("n3", "holdfast site join --token-file token")
+	r.says("n1", `holdfast service protect shop --site west --disk n3:$PWD/d3 --disk n4:$PWD/d4 --automatic --yes
+		holdfast service snapshot shop monday`)
+	for range 5 {
+		r.says("n1", "holdfast service restore shop monday --yes", "has the data of monday")
+	}
+	r.says("n1", "if holdfast events | grep resource.faulted; then exit 1; fi")
+	r.says("n3", "until holdfast site ready | grep 'also by itself'; do sleep 0.2; done")
+}
+
 // Five commands lead from two clusters to an automatic takeover, which loses nothing.
 func TestServiceAtTwoSites(t *testing.T) {
 	t.Parallel()

@@ -191,6 +191,7 @@ var longLabs = map[string]string{
 
 	"TestCreationOfAFileSystemOutlivesClusterd": "the simulation of internal/node/operation/kinds",
 
+	"TestProtectedRestore":     "TestRestoreEndsWithItsDevice, and the simulation of internal/node/operation/kinds",
 	"TestServiceAtTwoSites":    "TestManualOnSites, and the simulation of internal/node/operation/kinds",
 	"TestServiceUpgrade":       "the simulation of internal/node/operation/kinds",
 	"TestEncryptedService":     "the row encryption of TestManual, and the tests of internal/node/vold",

@@ -3,6 +3,7 @@ package kinds
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -34,7 +35,17 @@ var protectionScenarios = []scenario{
 		protectedShop(func(s *shopSites) bool { return s.data.size == 2<<30 && s.passedOn })},
 	{"service upgrade at two sites", &v1.UpgradeServiceRequest{Name: "shop", To: "2"},
 		protectedShop(func(s *shopSites) bool { return s.data.version == "2.0" })},
+	{"service restore at two sites", restoreMonday, protectedShop(func(s *shopSites) bool { return s.data.isOld })},
+	{"service restore under an old shield", restoreMonday, func(t *testing.T) model {
+		s := protectedShop(func(s *shopSites) bool { return s.data.isOld && len(s.westSnapshots) == 1 })(t).(*shopSites)
+		s.west["shop"].Frozen, s.west["shop"].FrozenReason = true, oldShield
+		s.westSnapshots["data.before-old"] = 0
+		return s
+	}},
 }
+
+// oldShield is the reason of a freeze that an earlier run has left. The service has run since.
+const oldShield = "[snapshot=shop/data.before-old]"
 
 // shopSites is the shop at east, and a second site.
 type shopSites struct {
@@ -49,8 +60,8 @@ type shopSites struct {
 	lag int64
 	// disksAway counts the tries to place the log until a node that has lost its power is back.
 	disksAway int
-	// westSnapshot is the name of its only one.
-	westSnapshot string
+	// westSnapshots has the last write of a client in each.
+	westSnapshots map[string]int
 	// westTags are those of its volume.
 	westTags map[string]string
 	// westLacks is by how much that is smaller.
@@ -59,7 +70,7 @@ type shopSites struct {
 
 func newShopSites(t *testing.T) *shopSites {
 	s := &shopSites{shop: shopFor(running, nil)(t).(*shop), west: map[string]*v1.Group{},
-		westTags: map[string]string{}}
+		westTags: map[string]string{}, westSnapshots: map[string]int{}}
 	s.plain = proto.CloneOf(s.group)
 	return s
 }
@@ -85,7 +96,7 @@ func (s *shopSites) cutNextCall(isCut bool) {
 }
 
 func (s *shopSites) leftover() string {
-	if s.west["shop"].GetFrozen() {
+	if west := s.west["shop"]; west.GetFrozen() && (west.FrozenReason != oldShield || s.hasOtherData()) {
 		return "west stays frozen"
 	}
 	return s.shop.leftover()
@@ -116,7 +127,8 @@ func (s *shopSites) answer(to operation.Target, request proto.Message) (proto.Me
 		}
 		return &v1.ShowVolumeClusterResponse{Groups: []*v1.SharedGroup{g}}, nil
 	case *v1.ResizeFileSystemRequest, *v1.WorkOnNodeRequest, *v1.RestoreSnapshotsRequest:
-		s.demand(s.west["shop"].GetFrozen() && s.westSnapshot != "", "west could start half-changed data")
+		s.demand(s.west["shop"].GetFrozen(), "west could start half-changed data")
+		s.demand(s.hasOtherData() || s.shieldHasAllWrites(), "the snapshot that west's freeze names lacks writes")
 		s.lag = 2
 	}
 	switch {
@@ -126,6 +138,15 @@ func (s *shopSites) answer(to operation.Target, request proto.Message) (proto.Me
 		return s.replication(request)
 	}
 	return s.atEast(request)
+}
+
+func (s *shopSites) shieldHasAllWrites() bool {
+	for name, lastWrite := range s.westSnapshots {
+		if strings.Contains(s.west["shop"].FrozenReason, name+"]") {
+			return lastWrite == s.data.lastWrite
+		}
+	}
+	return false
 }
 
 func (s *shopSites) atEast(request proto.Message) (proto.Message, error) {
@@ -243,11 +264,15 @@ func (s *shopSites) atWest(request proto.Message) (proto.Message, error) {
 	case *v1.GetRunRequest:
 		return &v1.RunResponse{Run: &v1.Run{State: v1.Run_STATE_DONE}}, nil
 	case *v1.SnapshotReplicaRequest:
-		s.westSnapshot = "data." + q.Label
+		s.westSnapshots["data."+q.Label] = s.data.lastWrite
 	case *v1.ListSnapshotsRequest:
-		return &v1.ListSnapshotsResponse{Snapshots: []*v1.SnapshotInfo{{Name: s.westSnapshot}}}, nil
+		list := &v1.ListSnapshotsResponse{}
+		for _, name := range slices.Sorted(maps.Keys(s.westSnapshots)) {
+			list.Snapshots = append(list.Snapshots, &v1.SnapshotInfo{Name: name})
+		}
+		return list, nil
 	case *v1.DeleteSnapshotsRequest:
-		s.westSnapshot = ""
+		delete(s.westSnapshots, q.Snapshots[0])
 	}
 	return emptyAnswer(request)
 }
@@ -269,5 +294,18 @@ func TestADocumentWithoutSitesIsRefusedForAProtectedService(t *testing.T) {
 	s, request := newSimulation(t, scenario{request: q, model: protectedShop(nil)})
 	if err := s.command(request); err == nil || s.changes > 0 {
 		t.Errorf("%v after %d changes", err, s.changes)
+	}
+}
+
+// TestFailedStartLeavesNoShield: the data are whole. A person starts the service, and the shield's snapshot grows old.
+func TestFailedStartLeavesNoShield(t *testing.T) {
+	s, request := newSimulation(t, scenario{request: restoreMonday, model: protectedShop(nil)})
+	sites := s.model.(*shopSites)
+	sites.badMounts = 1000
+	if err := s.command(request); err != nil || s.record().Run.State != v1.Run_STATE_FAILED {
+		t.Fatalf("%v: %v", err, s.record().GetRun())
+	}
+	if sites.west["shop"].Frozen || len(sites.westSnapshots) > 0 {
+		t.Errorf("west has the freeze %q and the snapshots %v", sites.west["shop"].FrozenReason, sites.westSnapshots)
 	}
 }

@@ -91,6 +91,9 @@ type shop struct {
 	space *v1.FileSpace
 	// isCut: the power fails during this call.
 	isCut bool
+	// badMounts is how many of the next mounts fail. The file system is then faulted until somebody clears it.
+	badMounts int
+	isFaulted bool
 }
 
 var shopRecipe = sync.OnceValue(func() *v1.Recipe {
@@ -150,6 +153,9 @@ func (s *shop) shown() *v1.ShowGroupResponse {
 		if i < s.layers {
 			on.Status = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, Space: s.space}
 		}
+		if i == imported && s.isFaulted {
+			on.Status = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED}
+		}
 		shown.Resources = append(shown.Resources,
 			&v1.ResourceInfo{Resource: &v1.Resource{Name: r.Name}, Nodes: []*v1.ResourceOnNode{on}})
 	}
@@ -203,21 +209,39 @@ func (s *shop) answer(to operation.Target, request proto.Message) (proto.Message
 	return emptyAnswer(request)
 }
 
+func (s *shop) mountFails() bool {
+	if !s.isFaulted && s.badMounts > 0 {
+		s.badMounts--
+		s.isFaulted = true
+	}
+	return s.isFaulted
+}
+
 func (s *shop) order(request proto.Message) (proto.Message, error) {
 	done := &v1.Operation{State: v1.OperationState_OPERATION_STATE_DONE}
+	failed := &v1.Operation{State: v1.OperationState_OPERATION_STATE_FAILED, Message: "it can't be mounted"}
 	switch q := request.(type) {
+	case *v1.ClearGroupRequest:
+		s.isFaulted = false
+		return &v1.ClearGroupResponse{}, nil
 	case *v1.OfflineGroupRequest:
 		s.layers, s.held = stopped, true
 		return &v1.OfflineGroupResponse{Operation: done}, nil
 	case *v1.OnlineGroupRequest:
 		s.demand(s.began == running, "a service that was stopped is started")
 		s.demand(!s.data.isSpoilt, "the service starts on spoilt data")
+		if s.layers < mounted && s.mountFails() {
+			return &v1.OnlineGroupResponse{Operation: failed}, nil
+		}
 		s.layers, s.held, s.starts = running, false, s.starts+1
 		return &v1.OnlineGroupResponse{Operation: done}, nil
 	case *v1.SwitchGroupRequest:
 		s.node = q.Node
 		return &v1.SwitchGroupResponse{Operation: done}, nil
 	case *v1.OnlineResourceRequest:
+		if s.layers == imported && s.mountFails() {
+			return &v1.OnlineResourceResponse{Operation: failed}, nil
+		}
 		s.layers++
 		s.demand(s.layers < mounted || !s.data.isSpoilt, "spoilt data are mounted")
 		return &v1.OnlineResourceResponse{Operation: done}, nil
@@ -343,5 +367,16 @@ func TestPlanOutlastsAFailover(t *testing.T) {
 		if err := s.command(request); err != nil || !s.model.reached() {
 			t.Errorf("a failover of %d calls: %v", calls, err)
 		}
+	}
+}
+
+// TestPauseOutlastsAFailedMount: the fault of a single resource is no fault of its group, and must be cleared, too.
+func TestPauseOutlastsAFailedMount(t *testing.T) {
+	upgrade := &v1.UpgradeServiceRequest{Name: "shop", To: "2"}
+	s, request := newSimulation(t, scenario{request: upgrade, model: shopFor(running, nil)})
+	shop := s.model.(*shop)
+	shop.badMounts = 1
+	if err := s.command(request); err != nil || shop.data.version != "2.0" || shop.leftover() != "" {
+		t.Errorf("%v, %s: %v", err, shop.leftover(), s.record().GetRun())
 	}
 }

@@ -67,18 +67,14 @@ func (r *run) pause(addSteps func()) {
 
 // cleanUp ends the pause of a run that has failed or was cancelled.
 func (r *run) cleanUp(ctx context.Context) error {
-	if err := r.leavePause(ctx); err != nil {
-		return err
-	}
-	return r.unshield(ctx)
-}
-
-func (r *run) leavePause(ctx context.Context) error {
 	if !r.Begun(stopStep) || r.Done(startStep) {
-		return nil
+		return r.unshield(ctx)
 	}
-	if err := r.read(ctx); err != nil || !r.info.GetHeldOffline() {
+	if err := r.read(ctx); err != nil {
 		return err
+	}
+	if !r.info.GetHeldOffline() {
+		return r.unshield(ctx)
 	}
 	if err := r.undoGuarded(ctx); err != nil {
 		return err
@@ -86,6 +82,11 @@ func (r *run) leavePause(ctx context.Context) error {
 	if err := r.undoRestore(ctx); err != nil {
 		return fmt.Errorf("%s stays stopped, and may have the snapshot's data: %w", r.name, err)
 	}
+	// The data are whole, even if the start fails. A shield that stayed would name a snapshot that lacks later writes.
+	return errors.Join(r.leavePause(ctx), r.unshield(ctx))
+}
+
+func (r *run) leavePause(ctx context.Context) error {
 	if err := r.endPause(ctx); err != nil {
 		return fmt.Errorf("%s stays stopped: %w", r.name, err)
 	}
@@ -150,7 +151,7 @@ func (r *run) place(ctx context.Context) (string, error) {
 	if err := r.settle(ctx); err != nil {
 		return "", err
 	}
-	if slices.ContainsFunc(r.info.GetNodes(), (*v1.GroupOnNodeInfo).GetFaulted) {
+	if r.hasFault() {
 		if err := operation.Tell(ctx, r.cluster, &v1.ClearGroupRequest{Group: r.name}); err != nil {
 			return "", err
 		}
@@ -165,6 +166,19 @@ func (r *run) place(ctx context.Context) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no node is ready for %s", r.name)
+}
+
+// hasFault of the group or of a resource. One that a step has brought online by itself faults without its group.
+func (r *run) hasFault() bool {
+	isFaulted := func(on *v1.ResourceOnNode) bool {
+		return on.GetStatus().GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED
+	}
+	for _, resource := range r.resources {
+		if slices.ContainsFunc(resource.GetNodes(), isFaulted) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(r.info.GetNodes(), (*v1.GroupOnNodeInfo).GetFaulted)
 }
 
 // isReady: the node runs, has looked for the service, and has the parallel groups that this needs.

@@ -60,13 +60,25 @@ func (r *run) addShield() {
 		return
 	}
 	r.shielded = site
-	r.step(shieldStep, "keep site "+site+" from starting half-changed data", r.shield)
+	hasServed := r.decide("has served", r.isOnline())
+	r.step(shieldStep, "keep site "+site+" from starting half-changed data", func(ctx context.Context) error {
+		return r.shield(ctx, hasServed)
+	})
 }
 
-func (r *run) shield(ctx context.Context) error {
+// shield keeps the snapshot of an earlier run, which may have spoilt the data. If the service has served since, that
+// snapshot lacks writes, and a new one takes its place.
+func (r *run) shield(ctx context.Context, hasServed bool) error {
 	there := r.at(r.shielded)
-	if err := there.read(ctx); err != nil || there.isShielded() { // an earlier run's snapshot is the better one
+	if err := there.read(ctx); err != nil {
 		return ofSite(r.shielded, err)
+	}
+	earlier := there.shieldSnapshot()
+	if earlier == r.guard() || earlier != "" && !hasServed {
+		return nil
+	}
+	if earlier != "" {
+		r.Say("Site %s keeps the snapshot %s of an earlier operation.", r.shielded, earlier)
 	}
 	if err := r.awaitReplicated(ctx, r.shielded); err != nil {
 		return err
@@ -104,8 +116,8 @@ func (r *run) unshield(ctx context.Context) error {
 		err = there.unfreeze(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s may stay frozen at site %s; unfreeze it there when that has caught up: %w", r.name,
-			r.shielded, err)
+		return fmt.Errorf("%s may stay frozen at site %s. When that has caught up, run holdfast site run %[2]s group "+
+			"unfreeze %[1]s: %[3]w", r.name, r.shielded, err)
 	}
 	return ofSite(r.shielded, there.deleteSnapshot(ctx, r.guard()))
 }
