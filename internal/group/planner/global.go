@@ -114,7 +114,12 @@ func globalGroups(s *statepb.State, env Env) (groups []*model.Group) {
 }
 
 func global(gr *model.Group) Global {
-	g := Global{Refusal: gr.Frozen(), CannotStop: gr.Frozen(), Held: cmp.Or(gr.Frozen(), gr.SwitchedOff())}
+	frozen := ""
+	if gr.Frozen() != "" { // other sites show this, too
+		frozen = fmt.Sprintf("%s is frozen at site %s: run holdfast group unfreeze %[1]s there", gr.Config.GetName(),
+			gr.State.GetCluster().GetName())
+	}
+	g := Global{Refusal: frozen, CannotStop: frozen, Held: cmp.Or(frozen, gr.SwitchedOff())}
 	if node := gr.GroupStatus.GetMaintenance(); node != "" {
 		g.Held = gr.Config.GetName() + " is in maintenance on " + node
 	}
