@@ -169,24 +169,52 @@ func Migrating(w *model.Instance, h *model.Spot) bool {
 		wants, held := w.Lasting(h, h.Held())
 		orders.Order(w, h, model.WantOnline, wants, held)
 		orders.Decided(w.Group, "keep "+g+" online on "+h.Node, h.Node, nil, w.Stayed)
+		return false // whatever has waited for the migration goes on in this plan (P4)
 	}
 	return true
 }
 
-// Forgo has a node no longer await what does not come.
+// Forgo has nodes no longer await what does not come. One that was lost with such an order may be back while the
+// instance moves to another. That move goes on.
 func Forgo(w *model.Instance) {
-	h, to, op := w.Home(), w.Awaited(), w.RunningOperation()
-	switch {
-	case to == nil || w.Held != "":
-	case h != nil && w.Book.GetMigratesTo() == to.Node:
-	case to.Migration().GetHandOver():
-		orders.Land(w, to, w.Config.GetName()+" is not moved there any more")
-	case h == nil && w.Book.GetIntentOnline() && (op == nil || op.GetKind() == model.OpMigrate):
-	case h != nil && h.Takes(model.Send) && h.Migration().GetPeer() == to.Node:
-	case h != nil && op.GetKind() == model.OpMigrate && op.GetNode() == to.Node:
-	default:
-		orders.Land(w, to, w.Config.GetName()+" is not moved there any more")
+	if w.Held != "" {
+		return
 	}
+	var needless []*model.Spot
+	goesOn := false
+	for _, sp := range w.Spots {
+		switch {
+		case !sp.Member || !sp.Takes(model.Await):
+		case mayCome(w, sp):
+			goesOn = true
+		default:
+			needless = append(needless, sp)
+		}
+	}
+	for _, sp := range needless {
+		why := w.Config.GetName() + " is not moved there any more"
+		if goesOn {
+			orders.Dismiss(w, sp, why)
+		} else {
+			orders.Land(w, sp, why)
+		}
+	}
+}
+
+// mayCome reports whether the instance may still come to a node that awaits it.
+func mayCome(w *model.Instance, to *model.Spot) bool {
+	h, op := w.Home(), w.RunningOperation()
+	switch {
+	case h != nil && w.Book.GetMigratesTo() == to.Node:
+		return true
+	case to.Migration().GetHandOver():
+		return false
+	case h == nil:
+		return w.Book.GetIntentOnline() && (op == nil || op.GetKind() == model.OpMigrate)
+	case h.Takes(model.Send) && h.Migration().GetPeer() == to.Node:
+		return true
+	}
+	return op.GetKind() == model.OpMigrate && op.GetNode() == to.Node
 }
 
 // Inherit has an instance without a home taken over where it is awaited. It says whether that is the place for it.
