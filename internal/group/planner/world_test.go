@@ -157,6 +157,9 @@ func (w *world) deliver(m *machine) {
 				on.Resources[r].GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE &&
 				on.Resources[r].GetMessage() == "cleared" {
 				p.status[r] = idleStatus(v1.ResourceState_RESOURCE_STATE_OFFLINE)
+				if p.migration.GetStep() == model.Await { // agents say so for as long as the order stands
+					w.landed(p, nil)
+				}
 				changed = true
 			}
 		}
