@@ -211,6 +211,7 @@ func runMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 		systemd.OrderMount(h, m.point)
 		return m.monitor(c.Watch, c.Deep)
 	case agent.Online:
+		awaitVolume(ctx, h, m.device)
 		err = m.online(ctx)
 	case agent.Offline:
 		err = m.offline(ctx, c.Attributes["KillUsers"] != "false", attr.ParseDuration(c.Attributes["TermWait"]))
