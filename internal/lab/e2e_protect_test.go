@@ -15,6 +15,13 @@ until [ -e stop ]; do
 done
 touch stopped`
 
+// cancelledRestore is interrupted as soon as the block device has gone.
+const cancelledRestore = `holdfast service restore shop monday --yes &
+while [ -e /dev/holdfast/shop/data ] && kill -0 $!; do sleep 0.01; done
+kill -INT $! || true
+wait
+holdfast service show shop`
+
 // A restore of a replicated volume takes its block device away, and freezes the other site.
 func TestProtectedRestore(t *testing.T) {
 	t.Parallel()
@@ -32,6 +39,10 @@ func TestProtectedRestore(t *testing.T) {
 		holdfast service snapshot shop monday`)
 	for range 5 {
 		r.says("n1", "holdfast service restore shop monday --yes", "has the data of monday")
+	}
+	t.Log("a restore that is cancelled has taken the device away, too")
+	for range 5 {
+		r.says("n1", cancelledRestore, "online")
 	}
 	r.says("n1", "if holdfast events | grep resource.faulted; then exit 1; fi")
 	r.says("n3", "until holdfast site ready | grep 'also by itself'; do sleep 0.2; done")

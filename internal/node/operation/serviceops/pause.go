@@ -88,7 +88,7 @@ func (r *run) cleanUp(ctx context.Context) error {
 
 func (r *run) leavePause(ctx context.Context) error {
 	if err := r.endPause(ctx); err != nil {
-		return fmt.Errorf("%s stays stopped: %w", r.name, err)
+		return fmt.Errorf("the start of %s has failed: %w", r.name, err)
 	}
 	if r.shouldRun() {
 		r.Say("%s runs again.", r.name)
