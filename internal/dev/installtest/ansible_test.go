@@ -112,7 +112,7 @@ func (c *controller) removeNode() {
 	c.leavesAlone(func() {
 		// The inventory lacks n4 here.
 		c.service("nodes: [n1, n2]")
-		c.playFails("site -e @service.yml", "…remove the copy on n4…", "…holdfast_allow_removal=shop…").changes()
+		c.playFails("site -e @service.yml", "…remove the copy on n4…holdfast_allow_removal=shop…").changes()
 		c.play("services -e @service.yml -e holdfast_allow_removal=shop --check", "take it off n4")
 		c.playFails("remove_node -i n4.yml -e holdfast_remove=n4 --limit n1", "…is outside --limit…")
 		c.play("remove_node -i n4.yml -e holdfast_remove=n4 --check", "remove the node n4").changes("n4")
