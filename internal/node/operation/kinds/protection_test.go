@@ -127,7 +127,7 @@ func (s *shopSites) answer(to operation.Target, request proto.Message) (proto.Me
 		}
 		return &v1.ShowVolumeClusterResponse{Groups: []*v1.SharedGroup{g}}, nil
 	case *v1.ResizeFileSystemRequest, *v1.WorkOnNodeRequest, *v1.RestoreSnapshotsRequest:
-		s.demand(s.west["shop"].GetFrozen(), "west could start half-changed data")
+		s.demand(s.west["shop"].GetFrozen() && len(s.westSnapshots) > 0, "west could start half-changed data")
 		s.demand(s.hasOtherData() || s.shieldHasAllWrites(), "the snapshot that west's freeze names lacks writes")
 		s.lag = 2
 	}
