@@ -153,22 +153,31 @@ func operate(w *model.Instance) bool {
 	}
 }
 
-func operateOffline(w *model.Instance) bool {
-	op, g := w.Op, w.Config.GetName()
-	var wait, stuck string
+// orderOffline gives the orders of an offline operation. It returns the nodes on which they have to wait, and why.
+func orderOffline(w *model.Instance) (delayed []*model.Spot, why string) {
 	for _, sp := range w.Spots {
-		if !concerns(w, sp) {
-			continue
-		}
-		up := sp.Want() == model.WantOnline || sp.Alone() != "" || sp.Want() == model.WantNothing &&
-			len(sp.Running()) > 0
-		if up && sp.Member && sp.On != nil && sp.Fence == nil {
-			if sp.Want() == model.WantOnline && !op.GetForce() && !orders.MayGoOff(w, sp, "manual") {
-				wait = w.Book.Waiting
-				continue
-			}
+		up := sp.Want() == model.WantOnline || sp.Alone() != "" ||
+			sp.Want() == model.WantNothing && len(sp.Running()) > 0
+		switch {
+		case !up || !concerns(w, sp) || !sp.Member || sp.On == nil || sp.Fence != nil:
+		case sp.Want() == model.WantOnline && !w.Op.GetForce() && !orders.MayGoOff(w, sp, "manual"):
+			delayed, why = append(delayed, sp), w.Book.Waiting
+		default:
 			wantOffline(w)
 			orders.TakeOff(w, sp, byHand)
+		}
+	}
+	return delayed, why
+}
+
+func operateOffline(w *model.Instance) bool {
+	op, g := w.Op, w.Config.GetName()
+	delayed, wait := orderOffline(w)
+	migration.Forgo(w) // the operation waits for the target of a migration, too
+	stuck := ""
+	for _, sp := range w.Spots {
+		if !concerns(w, sp) || slices.Contains(delayed, sp) {
+			continue
 		}
 		why := w.NotClear(sp)
 		switch {

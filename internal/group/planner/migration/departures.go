@@ -150,10 +150,14 @@ func MovesLive(w *model.Instance, h *model.Spot, evacuation uint64) bool {
 // target may work. Then the instance is stopped and started like any other: its node goes in any case.
 func LeavesLive(w *model.Instance, h *model.Spot) bool {
 	i := slices.IndexFunc(w.Stops, func(s *model.NodeStop) bool { return s.Op.GetNode() == h.Node })
+	administered := w.RunningOperation().GetKind() == model.OpMigrate
+	if w.Book.GetMigratesTo() != "" && !administered {
+		Depart(w, h) // if this try ends here, the next one follows in the same plan (P4)
+	}
 	switch {
 	case w.Book.GetMigratesTo() != "":
 		return true
-	case w.RunningOperation().GetKind() == model.OpMigrate && w.Awaited() != nil:
+	case administered && w.Awaited() != nil:
 		return true // an administrator moves it already
 	case i < 0 || w.Book.GetParting() != "" || w.Departing(h):
 		return false
