@@ -84,7 +84,7 @@ func TestServiceForItsWholeLife(t *testing.T) {
 
 	t.Log("a script can forbid that a document gives a copy up")
 	const replace = `echo "{kind: Service, name: shop, nodes: [n2, n3], disks: ['n3:$PWD/d3']}" | holdfast apply -f -`
-	r.refuses("n3", replace+" --no-removal", "remove the copy on n1", "take it off n1")
+	r.refuses("n3", replace+" --no-removal", "remove the copy on n1", "take it off n1", "[HF2005]")
 	r.says("n3", "holdfast apply -f shop.yaml --no-removal -o json", `"changed": false`)
 
 	t.Log("a lost node is replaced")

@@ -11,6 +11,7 @@ const (
 	NotFound      = "HF2002"
 	Invalid       = "HF2003"
 	Conflict      = "HF2004"
+	Removal       = "HF2005"
 	NoQuorum      = "HF3001"
 	Unknown       = "HF3002"
 	Failed        = "HF3003"
@@ -71,6 +72,8 @@ var Table = []Code{
 	{NotFound, ExitNotFound, "The named object does not exist.", "List the objects, as in `holdfast group list`."},
 	{Invalid, ExitUsage, "The request is invalid in any state.", "The message says what is missing."},
 	{Conflict, ExitRefused, "Something else must happen first.", "The message says what."},
+	{Removal, ExitRefused, "The document would take a service or its data off a node, and `--no-removal` forbids that.",
+		"Keep its nodes and copies in the document, or leave out `--no-removal`."},
 	{NoQuorum, ExitNoQuorum, "This node has no quorum, so it cannot commit changes.",
 		"Find the missing nodes with `holdfast status` and `holdfast link list`, or use a node that has quorum."},
 	{Unknown, ExitTimedOut, "The change was proposed, and may or may not be committed.",

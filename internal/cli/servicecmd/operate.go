@@ -43,7 +43,7 @@ func planFor(ctx context.Context, c *kit.Client, q, changes proto.Message, o Opt
 		return nil, err
 	}
 	if removals := apiview.Removals(plan); o.NoRemoval && len(removals) > 0 {
-		return nil, &kit.Failure{Code: errcode.Conflict, Faults: removals,
+		return nil, &kit.Failure{Code: errcode.Removal, Faults: removals,
 			Message: "to " + plan.GetTitle() + " would take it or its data off a node; nothing was changed",
 			Next:    "keep its nodes and copies in the document, or leave out --no-removal"}
 	}

@@ -10,6 +10,9 @@ REFUSED = 4
 NOT_FOUND = 6
 NO_DAEMON = 7
 
+# Error codes, from the same page.
+REMOVAL = "HF2005"
+
 
 class Holdfast:
     def __init__(self, module):
@@ -18,8 +21,8 @@ class Holdfast:
         self.installed = self.program is not None
         # What the last command has said to people.
         self.said = ""
-        # Advice of the commands that names their flags, and what to say to a user of Ansible instead.
-        self.advice = {}
+        # By error code: the next step for a user of Ansible, where the command would name one of its flags.
+        self.next_steps = {}
         # These would turn a command to another machine, or answer its questions.
         for name in ("HOLDFAST_API", "HOLDFAST_YES"):
             os.environ.pop(name, None)
@@ -31,9 +34,7 @@ class Holdfast:
         status, out, err = self.module.run_command(
             [self.program, *args], data=stdin or "\n", expand_user_and_vars=False
         )
-        self.said = for_people(err)
-        for theirs, ours in self.advice.items():
-            self.said = self.said.replace(theirs, ours)
+        self.said = for_people(err, self.next_steps)
         if status == 0:
             return out
         if status not in tolerate:
@@ -63,12 +64,13 @@ def last_object(text):
         return text, {}
 
 
-def for_people(stderr):
+def for_people(stderr, next_steps):
     """Turns the JSON error at the end of a command's messages into lines."""
     before, error = last_object(stderr)
     lines = before.splitlines()
     lines += [fault.get("problem", "") for fault in error.get("faults", [])]
-    lines += [error.get("message", ""), error.get("nextStep", "")]
+    lines.append(error.get("message", ""))
+    lines.append(next_steps.get(error.get("code"), error.get("nextStep", "")))
     return "\n".join(line for line in lines if line)
 
 

@@ -24,7 +24,7 @@ import json
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.command import NOT_FOUND, REFUSED, WRONG, Holdfast, finish
+from ..module_utils.command import NOT_FOUND, REFUSED, REMOVAL, WRONG, Holdfast, finish
 from ..module_utils.machine import identity
 
 
@@ -40,7 +40,9 @@ def main():
     holdfast = Holdfast(module)
     document = dict(json.loads(module.params["document"]), kind="Service")
     name = document.get("name")
-    holdfast.advice["leave out --no-removal"] = "run the playbook with -e holdfast_allow_removal=%s" % name
+    holdfast.next_steps[REMOVAL] = (
+        "keep its nodes and copies in the document, or run the playbook with -e holdfast_allow_removal=%s" % name
+    )
     pending = module.check_mode and module.params["pending"]
     if pending and not identity(module)[0]:
         finish(module, True, ["make %s" % name])
