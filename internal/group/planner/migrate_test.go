@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
@@ -24,6 +25,7 @@ func TestGuestsAnywhere(t *testing.T) {
 					Node: rapid.SampledFrom(w.nodes).Draw(rt, "to")})
 			}
 			w.happen()
+			w.interruptMigration()
 			if strings.HasPrefix(Explain(w.s, w.env, "vm").GetSummary(), "vm is migrating from") {
 				seen["explained"]++
 			}
@@ -59,6 +61,55 @@ func TestGuestsAnywhere(t *testing.T) {
 		}
 	}
 	t.Log(seen)
+}
+
+// interruptMigration holds the planner to its rules, whatever an administrator asks for in this moment of a migration.
+// Chance alone meets each pair of a step and an operation too seldom. It works on copies of the state.
+func (w *world) interruptMigration() {
+	if !w.guestIsMoving() {
+		return
+	}
+	operations := []*v1.Operation{{Kind: model.OpOffline, Group: "vm"}}
+	for _, node := range w.nodes {
+		operations = append(operations,
+			&v1.Operation{Kind: model.OpSwitch, Group: "vm", Node: node},
+			&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: node, Evacuate: true})
+	}
+	original := w.s
+	for _, op := range operations {
+		w.s = state.Clone(original)
+		w.operate(op)
+		w.decideOnce()
+	}
+	w.s = original
+	w.out.Reset()
+}
+
+// guestIsMoving: the guest is being moved or sought, or its fault is about to start a search.
+func (w *world) guestIsMoving() bool {
+	for _, on := range w.s.GroupStatus["vm"].Nodes {
+		step := on.GetMigration().GetStep()
+		faulted := on.Resources["guest"].GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED
+		if step == model.Await || step == model.Send || step == model.Seek || faulted && on.Want == model.WantOnline {
+			return true
+		}
+	}
+	return false
+}
+
+// decideOnce applies one plan, which must leave nothing for a second one (P4).
+func (w *world) decideOnce() {
+	p, _ := Plan(w.s, w.env)
+	if p == nil {
+		return
+	}
+	if err := checkPlan(w.s, p); err != nil {
+		w.t.Fatal(err)
+	}
+	w.apply(p)
+	if again, _ := Plan(w.s, w.env); again != nil {
+		w.t.Fatalf("P4: planned %v, and then %v\n%s", p, again, w.story())
+	}
 }
 
 // guestWorld has one group with one guest.

@@ -173,7 +173,7 @@ func orderOffline(w *model.Instance) (delayed []*model.Spot, why string) {
 func operateOffline(w *model.Instance) bool {
 	op, g := w.Op, w.Config.GetName()
 	delayed, wait := orderOffline(w)
-	migration.Forgo(w) // the operation waits for the target of a migration, too
+	migration.AfterMoves(w) // the operation waits for those orders, too
 	stuck := ""
 	for _, sp := range w.Spots {
 		if !concerns(w, sp) || slices.Contains(delayed, sp) {

@@ -56,7 +56,8 @@ func HandOver(w *model.Instance) {
 	discardCopies(w)
 }
 
-// AfterMoves ends what this pass has left of a migration or a search.
+// AfterMoves ends what this pass has left of a migration or a search. The orders to await, keep or seek a guest serve
+// the order of its home, so they end in the plan that replaces that one (P4).
 func AfterMoves(w *model.Instance) {
 	h := w.Home()
 	if w.Held != "" || h != nil && h.Order == nil {
@@ -65,6 +66,7 @@ func AfterMoves(w *model.Instance) {
 	if h == nil && w.Book.GetMigratesTo() != "" {
 		sourceLost(w)
 	}
+	Forgo(w)
 	discardCopies(w)
 	if movable(w) && (h == nil || !h.Takes(model.Seek)) {
 		endSeeking(w, h)

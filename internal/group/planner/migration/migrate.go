@@ -245,6 +245,10 @@ func Inherit(w *model.Instance) bool {
 		w.Book.Waiting = why
 		return true
 	}
+	if to.On.GetDetached() { // what it has reported is from before it was lost
+		w.Book.Waiting = w.Detached(to)
+		return true
+	}
 	if come {
 		orders.Bring(w, to, nil, fmt.Sprintf("%s has moved there from %s while it ran", g, from))
 		to.Order.Migration = &statepb.Migration{Step: model.Receive, Peer: from, Paused: arrivesPaused(w)}
