@@ -63,6 +63,15 @@ func TestChaos(t *testing.T) {
 	}
 }
 
+// A disk that was taken out returns to its group, and a crash tears the first record that it gets. It still votes.
+func TestReturningDiskSurvivesATornWrite(t *testing.T) {
+	const seed = 238987821648054
+	c := &chaos{world: newWorld(seed, 6), counts: map[string]int{}, allowed: []string{""}}
+	if err := c.play(seed); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (c *chaos) play(seed uint64) error {
 	disks := []string{"d1", "d2", "d3", "d4"}[:1+seed%4]
 	m, err := c.create(disks...)

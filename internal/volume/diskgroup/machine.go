@@ -86,7 +86,7 @@ type device struct {
 	header *ondisk.Header
 	// fingerprint of the device now: of an adopted copy it is another one than the header has.
 	fingerprint string
-	slot        int // that holds what the disk was given last; -1: none
+	slot        int // that the next write must spare; -1: none
 	sequence    uint64
 	// have and marked are what it holds, and what it knows to be decided.
 	have, marked *ondisk.Config
@@ -115,7 +115,8 @@ func (m *Machine) add(f *Found) *device {
 	if old := m.byDisk[f.Disk]; old != nil && m.devices[old.path] == old { // another disk may have its name by now
 		delete(m.devices, old.path)
 	}
-	d := &device{path: f.Path, header: f.Header, fingerprint: f.Fingerprint, slot: f.Slot(), sequence: f.Sequence(), have: f.config()}
+	d := &device{path: f.Path, header: f.Header, fingerprint: f.Fingerprint,
+		slot: f.SlotToKeep(), sequence: f.Sequence(), have: f.config()}
 	m.devices[f.Path], m.byDisk[f.Disk] = d, d
 	if own := f.record(); own.GetVotes() >= m.own.GetVotes() && own != nil {
 		m.own = own

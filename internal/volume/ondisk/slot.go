@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -218,6 +219,15 @@ func (v *View) Slot() int {
 		}
 	}
 	return slot
+}
+
+// SlotToKeep is the slot that the next write must spare; -1: none. A free disk that returns to its group gets its old
+// mark back. It would count as damaged if a crash tore the record that this mark names.
+func (v *View) SlotToKeep() int {
+	if slot := v.Slot(); slot >= 0 || v.marked == 0 {
+		return slot
+	}
+	return slices.Index(v.Sequences[:], v.marked)
 }
 
 // Mark is the last one, or nil.
