@@ -79,10 +79,15 @@ func ofResourceOnline(w *model.Instance, sp *model.Spot, i int) string {
 		return no.Text()
 	}
 	if w.Book.IntentOnline {
-		return fmt.Sprintf("%s is about to be brought online as a whole: take it offline first with holdfast group "+
-			"offline %s", g, g)
+		return aboutToStart(w)
 	}
 	return w.Blocked(sp)
+}
+
+// aboutToStart refuses what would leave resources online by themselves: they would keep the group from starting.
+func aboutToStart(w *model.Instance) string {
+	return fmt.Sprintf("%[1]s is about to be brought online as a whole: take it offline first with "+
+		"holdfast group offline %[1]s", w.Config.GetName())
 }
 
 func ofResourceOffline(w *model.Instance, sp *model.Spot, i int) string {
@@ -100,6 +105,10 @@ func ofResourceOffline(w *model.Instance, sp *model.Spot, i int) string {
 			return fmt.Sprintf("%s requires %s and is not offline on %s: take that offline first",
 				w.Resources[j].Name, name, sp.Node)
 		}
+	}
+	othersRun := slices.ContainsFunc(sp.Online, func(j int) bool { return j != i })
+	if w.Book.IntentOnline && w.Home() == nil && sp.Want() == model.WantNothing && othersRun {
+		return aboutToStart(w)
 	}
 	return ""
 }
