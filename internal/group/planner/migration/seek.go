@@ -112,11 +112,9 @@ func endSeeking(w *model.Instance, h *model.Spot) {
 	for _, sp := range w.Spots {
 		unasked := w.Transit(sp) == v1.Transit_TRANSIT_UNASKED
 		switch {
-		case sp == h || !sp.Member || sp.Order != nil && !sp.Takes(model.Seek):
+		case sp == h || !sp.Member || sp.Order != nil:
 		case sp.Takes(model.Seek), unasked && h == nil:
-			orders.Order(w, sp, model.WantNothing, nil, nil)
-			orders.Decided(w.Group, "watch "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil,
-				"the search for it has ended")
+			orders.EndSearch(w, sp)
 		case unasked && h.Takes(model.Send):
 			stopTwin(w, sp, h)
 		}

@@ -113,9 +113,24 @@ func GoOff(w *model.Instance, sp *model.Spot, reasons ...string) {
 	if to := w.Awaited(); to != nil && sp.Takes(model.Send) {
 		Land(w, to, reasons[0])
 	}
+	wasHome := sp == w.Home()
 	Order(w, sp, model.WantOffline, nil, nil)
 	w.Ledger.Changed(sp.Node)
 	Decided(w.Group, "offline "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil, reasons...)
+	if !wasHome {
+		return
+	}
+	for _, other := range w.Spots { // at once: these orders are part of what the instance waits for (P4)
+		if other.Member && other.Takes(model.Seek) {
+			EndSearch(w, other)
+		}
+	}
+}
+
+// EndSearch gives an ordinary order to a node that has looked for a guest.
+func EndSearch(w *model.Instance, sp *model.Spot) {
+	Order(w, sp, model.WantNothing, nil, nil)
+	Decided(w.Group, "watch "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil, "the search for it has ended")
 }
 
 // Land ends a move on the node that awaits it.
