@@ -79,7 +79,10 @@ func (m *machine) upgradesUnderAMount() {
 	m.run("systemctl enable --now holdfast-volumes")
 	m.await("holdfast dg list")
 	m.run("holdfast dg create own --init " + lun)
+	// On Linux 6.12, the old release hangs if udev reads a new nbd device before iod serves it.
+	m.run("udevadm control --stop-exec-queue")
 	m.startWriter("own/files")
+	m.run("udevadm control --start-exec-queue")
 	m.run(install + "holdfast_*.deb")
 	if m.postgres == wholeDebian12.postgres { // its kernel repeats no request of FUSE
 		m.step("an upgrade that can't drain the old iod is refused")
