@@ -70,22 +70,13 @@ func unlessOldServer(errno fs.Errno) fs.Errno {
 	return errno
 }
 
-// isUnnamed says whether a file was opened with O_TMPFILE.
-func (f *file) isUnnamed() bool {
-	for _, d := range f.opens {
-		if d.GetUnnamed() {
-			return true
-		}
-	}
-	return false
-}
-
 func (c *Client) addOpen(f *file, s Stored) *descriptor {
 	d := &descriptor{Opened: s.Record.GetOpened(), record: s.Number}
 	if f.opens == nil {
 		f.opens = map[uint64]*descriptor{}
 	}
 	f.opens[d.GetDescriptor_()] = d
+	f.unnamed = f.unnamed || d.GetUnnamed()
 	c.descriptors[d.GetDescriptor_()] = d
 	c.countOpen(f, d, +1)
 	return d

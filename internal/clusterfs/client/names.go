@@ -165,7 +165,7 @@ func (c *Client) Link(request uint64, dir fs.Handle, name string, target fs.Hand
 	}
 	errno := c.withAll([]fs.Handle{dir, target}, func() fs.Errno {
 		d, f := c.files[dir], c.files[target]
-		if f.attr.GetLinks() == 0 && !f.isUnnamed() {
+		if f.attr.GetLinks() == 0 && !f.unnamed {
 			return fs.ENOENT
 		}
 		if errno := c.expect(d, name, 0); errno == again {
@@ -178,6 +178,7 @@ func (c *Client) Link(request uint64, dir fs.Handle, name string, target fs.Hand
 		if errno == fs.OK {
 			c.setName(d, name, target)
 			e.Attr, f.parent = f.attr, dir
+			f.unnamed = false
 		}
 		return errno
 	})

@@ -48,6 +48,10 @@ type file struct {
 	// broken is the record which says that it has lost changes; 0: it has not.
 	broken uint64
 
+	// unnamed: O_TMPFILE has made it, and it may still get its first name. That outlasts the descriptor, since
+	// O_PATH may hold the file.
+	unnamed bool
+
 	opens map[uint64]*descriptor
 	// readable and mappable count those of that kind.
 	readable, mappable int
