@@ -440,9 +440,9 @@ func Sweep(progress func(string)) error {
 	}
 	var errs []error
 	for _, name := range reg.names() {
-		lock, err := reg.lock(name, "lock", false)
+		lock, err := reg.lockExisting(name, "lock")
 		if err != nil {
-			continue // somebody is at it
+			continue // somebody is at it, or has just removed it
 		}
 		dir, ok := reg.dirOf(name)
 		if !ok {

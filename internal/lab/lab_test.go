@@ -492,6 +492,17 @@ func TestOrphansAreRemoved(t *testing.T) {
 	awaitGet(t, l, "", web(l, 0, 0), "n1")
 }
 
+// Another process may remove its lab after a sweep has listed that. The sweep must not bring the lock file back.
+func TestSweepMakesNoLockFile(t *testing.T) {
+	reg := registry(t.TempDir())
+	if _, err := reg.lockExisting("gone", "lock"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the lock of a lab that is gone: %v", err)
+	}
+	if left, _ := os.ReadDir(string(reg)); len(left) > 0 {
+		t.Errorf("%s is left", left[0].Name())
+	}
+}
+
 // A lab whose directory has vanished is found by its name.
 func TestLabWithoutDirectory(t *testing.T) {
 	o, err := Make(t.Context(), Options{Name: testName(t), Dir: filepath.Join(t.TempDir(), "lab"), Nodes: 1, Command: []string{"sleep", "1000"}})

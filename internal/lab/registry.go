@@ -139,50 +139,58 @@ var errHeld = errors.New("held by another process")
 // lock takes NAME.WHAT. Without wait it returns errHeld at once if another
 // process has it. The lock ends with Close, or with this process.
 func (r registry) lock(name, what string, wait bool) (*os.File, error) {
-	path := filepath.Join(string(r), name+"."+what)
+	how := unix.LOCK_EX
+	if !wait {
+		how |= unix.LOCK_NB
+	}
 	for {
 		if err := os.MkdirAll(string(r), 0o700); err != nil {
 			return nil, err
 		}
-		f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // the registry was just removed
+		f, err := lockFile(filepath.Join(string(r), name+"."+what), os.O_CREATE, how)
+		if !errors.Is(err, fs.ErrNotExist) { // else the file or the registry was just removed
+			return f, err
 		}
-		if err != nil {
-			return nil, err
-		}
-		how := unix.LOCK_EX
-		if !wait {
-			how |= unix.LOCK_NB
-		}
-		for err = unix.Flock(int(f.Fd()), how); errors.Is(err, unix.EINTR); {
-			err = unix.Flock(int(f.Fd()), how)
-		}
-		if err != nil {
-			f.Close()
-			if errors.Is(err, unix.EWOULDBLOCK) {
-				return nil, errHeld
-			}
-			return nil, fmt.Errorf("lock %s: %w", path, err)
-		}
-		// The file may have been removed while we waited: then it protects nothing.
-		mine, err1 := f.Stat()
-		now, err2 := os.Stat(path)
-		if err1 == nil && err2 == nil && os.SameFile(mine, now) {
-			return f, nil
-		}
-		f.Close()
 	}
+}
+
+// lockExisting is lock without a wait, for somebody else's lab. That may just have been removed, so this makes no file
+// and returns fs.ErrNotExist.
+func (r registry) lockExisting(name, what string) (*os.File, error) {
+	return lockFile(filepath.Join(string(r), name+"."+what), 0, unix.LOCK_EX|unix.LOCK_NB)
+}
+
+// lockFile opens a file with further flags, and locks it as flock does.
+func lockFile(path string, flags, how int) (*os.File, error) {
+	f, err := os.OpenFile(path, flags|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for err = unix.Flock(int(f.Fd()), how); errors.Is(err, unix.EINTR); {
+		err = unix.Flock(int(f.Fd()), how)
+	}
+	if err != nil {
+		f.Close()
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, errHeld
+		}
+		return nil, fmt.Errorf("lock %s: %w", path, err)
+	}
+	// The file may have been removed while we waited: then it protects nothing.
+	mine, err1 := f.Stat()
+	now, err2 := os.Stat(path)
+	if err1 != nil || err2 != nil || !os.SameFile(mine, now) {
+		f.Close()
+		return nil, fmt.Errorf("lock %s: %w", path, fs.ErrNotExist)
+	}
+	return f, nil
 }
 
 // free says whether nobody holds NAME.WHAT.
 func (r registry) free(name, what string) bool {
-	if _, err := os.Stat(filepath.Join(string(r), name+"."+what)); err != nil {
-		return true
-	}
-	f, err := r.lock(name, what, false)
+	f, err := r.lockExisting(name, what)
 	if err != nil {
-		return false
+		return errors.Is(err, fs.ErrNotExist)
 	}
 	f.Close()
 	return true
