@@ -41,6 +41,13 @@ func Enough(lease, silence, stop time.Duration) time.Duration {
 	return max(lease*34/10, 2*silence, 6*stop)
 }
 
+// ForWrites is the step at which an eviction takes half of the lease, if each write of the log takes so long. It is at
+// most the default: a disk that was busy once must not slow a day's failovers down beyond that.
+func ForWrites(each time.Duration) time.Duration {
+	step, _ := Step(min(10*each, DefaultPeerinact))
+	return step
+}
+
 // Step is the lowest step that is at least d; false: there is none, and the longest has to do.
 func Step(d time.Duration) (time.Duration, bool) {
 	for _, s := range steps {

@@ -135,8 +135,8 @@ func (n *node) synced(took time.Duration) {
 	in.syncs = append(in.syncs[max(0, len(in.syncs)-syncsKept+1):], took)
 	message := ""
 	if len(in.syncs) == syncsKept && slices.Sorted(slices.Values(in.syncs))[syncsKept/2-1] > slowSync {
-		message = fmt.Sprintf("most writes to %s take more than %v, which delays every failover: use a faster disk",
-			n.id.Dir, slowSync)
+		message = fmt.Sprintf("most writes to %s take more than %v, which delays every failover, "+
+			"and may restart this node's groups when another node is lost: use a faster disk", n.id.Dir, slowSync)
 	}
 	n.setTrouble("slow-disk", message)
 }

@@ -219,6 +219,7 @@ type Engine struct {
 	compacting   bool
 	nextRaftTick time.Duration
 	appendedView []appendedView
+	logSpeed     logSpeed
 
 	peers    map[string]*peerInfo
 	seeds    []*v1.Node
@@ -308,6 +309,7 @@ func (e *Engine) take(in Input) {
 	case GuardConn:
 		e.guardConn(in.Up, in.Detached)
 	case Persisted:
+		e.logSpeed.written(e.now)
 		e.persisted()
 	case Propose:
 		e.propose(in.Token, in.Command)
@@ -371,6 +373,9 @@ func (e *Engine) Take() Out {
 	e.out = Out{}
 	if e.fatal != nil && out.Exit == "" {
 		out.Exit = e.fatal.Error()
+	}
+	if out.Persist != nil {
+		e.logSpeed.began = e.now
 	}
 	out.Wake = e.wake()
 	return out

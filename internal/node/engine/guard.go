@@ -56,12 +56,6 @@ type guardInfo struct {
 	quiet         bool
 }
 
-// pacedBy is what tellPace has looked at last.
-type pacedBy struct {
-	peers   *guardpb.Peers
-	applied uint64
-}
-
 // stated is a binding statement of this node's guard, and when it came.
 type stated struct {
 	statement *statepb.Statement
@@ -319,24 +313,6 @@ func (e *Engine) othersMayServe() bool {
 func (e *Engine) sayClusterStarted(m *statepb.Member) {
 	started := &statepb.ClusterStarted{Node: e.node, RaftId: m.GetRaftId(), GuardIncarnation: e.guard.incarnation}
 	e.submitOnce("cold", &statepb.Command{Change: &statepb.Command_ClusterStarted{ClusterStarted: started}})
-}
-
-// tellPace has the cluster know which peerinact suits this node, where it chooses that itself.
-func (e *Engine) tellPace() {
-	g := &e.guard
-	by := pacedBy{g.peers, e.applied}
-	if by == g.paced {
-		return
-	}
-	g.paced = by
-	pace, m := g.peers.GetPace(), e.self()
-	if pace == nil || m == nil || !state.Auto(e.s) || e.s.GetProtocol() < state.AutoProtocol ||
-		proto.Equal(pace, e.s.GetNodeStatus()[e.node].GetPace()) {
-		return
-	}
-	e.submitOnce("pace "+pace.String(), &statepb.Command{Change: &statepb.Command_SetPace{SetPace: &statepb.SetPace{
-		Node: e.node, RaftId: m.GetRaftId(), Pace: pace,
-	}}})
 }
 
 // passOnHeardAgain to the leader, until the suspicion has ended.

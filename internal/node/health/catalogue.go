@@ -293,7 +293,7 @@ var (
 	_ = shared(PeerUnheard, "Two members do not hear each other. They stay members only while a third hears both.")
 	_ = shared(PortClosed, "firewalld keeps the clients or peers of a service out.")
 	_ = shared(AddressUnmovable, "An address relies on ARP, and the node is in a cloud.")
-	_ = shared("slow-disk", "Writes to a node's log are slow, which delays every failover.")
+	_ = shared("slow-disk", "Writes to a node's log are slow, which delays every failover, and may restart groups in one.")
 	_ = shared("secret-readable", "Other users can read a file with a secret.")
 	_ = shared("gave-up", "A node has stopped itself, and has said why.")
 	_ = shared("tcp-blocked", "A node's heartbeats arrive, but no connection gets through.")
