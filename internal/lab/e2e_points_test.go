@@ -2,6 +2,8 @@ package lab
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,8 +25,17 @@ const (
 )
 
 // newPointSite makes a lab with coordination points, whose service records its lives.
+//
+// Its files are in memory. A survivor keeps its lease through an eviction only while its disk is fast enough (see the
+// story eviction-on-slow-disks), and other tests keep this machine's disk busy.
 func newPointSite(t *testing.T, o Options) *site {
 	t.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "holdfast-test-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	o.Dir = filepath.Join(dir, "lab")
 	o.Tune.Lives = true
 	s := newSite(t, o)
 	t.Cleanup(s.checkLives) // before the lab is removed

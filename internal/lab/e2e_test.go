@@ -65,7 +65,10 @@ func newSite(t *testing.T, o Options) *site {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), giveUpAfter)
 	t.Cleanup(cancel)
-	o.Name, o.Dir, o.Attached, o.Binary = testName(t), filepath.Join(t.TempDir(), "lab"), true, binary
+	o.Name, o.Attached, o.Binary = testName(t), true, binary
+	if o.Dir == "" {
+		o.Dir = filepath.Join(t.TempDir(), "lab")
+	}
 	l, err := Make(ctx, o)
 	if err != nil {
 		t.Fatal(err)
