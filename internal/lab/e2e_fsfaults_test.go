@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/dev/sim/files"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
 var fsRounds = flag.Int("fs-rounds", 0, "rounds of random faults in TestClusterFSFaults; 0: each fault once")
@@ -110,9 +111,30 @@ var fsFaultKinds = []fsFault{
 		if err := f.freezeInErrand(node); err != nil {
 			return nil, err
 		}
-		_, err := f.Cut(node)
-		return func() error { return f.Heal(node) }, err
+		return func() error { return f.Heal(node) }, f.cutWithoutAgents(node)
 	}},
+}
+
+// cutWithoutAgents cuts a node's network, and waits until guard alone has ended the keeper.
+func (f *fsFaults) cutWithoutAgents(node string) error {
+	clusterd, errC := f.find(node, func(argv []string) bool { return len(argv) > 1 && argv[1] == "clusterd" })
+	keepers, errK := f.find(node, func(argv []string) bool { return len(argv) > 1 && argv[1] == mountdir.Keeper })
+	if len(clusterd) == 0 || len(keepers) == 0 {
+		return cmp.Or(errC, errK, errors.New(node+" lacks clusterd or the keeper"))
+	}
+	if err := unix.Kill(clusterd[0], unix.SIGSTOP); err != nil {
+		return err
+	}
+	defer func() { _ = unix.Kill(clusterd[0], unix.SIGCONT) }()
+	if _, err := f.Cut(node); err != nil {
+		return err
+	}
+	f.eventually("all threads of the keeper have ended", func() bool {
+		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", keepers[0]))
+		stat, err := host.ReadStat(keepers[0])
+		return err != nil || stat.Zombie && len(threads) == 1
+	})
+	return nil
 }
 
 // freezeInErrand stops a node's client, if it can at a moment when the keeper waits for it in the kernel. No signal

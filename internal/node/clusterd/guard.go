@@ -527,9 +527,9 @@ func (n *node) askToEnd() {
 }
 
 // stopAll as guard would do it.
-func stopAll(log *slog.Logger) func([]*guardpb.Protect, time.Duration) error {
+func stopAll(log *slog.Logger, runDir string) func([]*guardpb.Protect, time.Duration) error {
 	return func(what []*guardpb.Protect, within time.Duration) error {
-		return guardd.StopProtected(log, what, within)
+		return guardd.StopProtected(log, runDir, what, within)
 	}
 }
 

@@ -154,7 +154,7 @@ func newNode(o Options, id *identity.Identity) *node {
 	}
 	n.dial = func() (guardConn, error) { return guardclient.Dial(o.RunDir) }
 	n.leaseOf = (&guardclient.Lease{RunDir: o.RunDir}).Until
-	n.stopAll = stopAll(o.Log)
+	n.stopAll = stopAll(o.Log, o.RunDir)
 	n.inspection = inspection{troubles: map[string]map[string]string{}, connected: map[string]bool{},
 		storage: map[string][]*v1.RawCondition{}}
 	n.sweep.wake = make(chan struct{}, 1)

@@ -31,15 +31,16 @@ const killEvery = 2 * time.Millisecond
 // the moment of need there may be no descriptor left.
 type stopper struct {
 	log    *slog.Logger
+	runDir string
 	handle *netlink.Handle
 }
 
-func newStopper(log *slog.Logger) (*stopper, error) {
+func newStopper(log *slog.Logger, runDir string) (*stopper, error) {
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return nil, fmt.Errorf("guardd: netlink: %w", err)
 	}
-	return &stopper{log: log, handle: h}, nil
+	return &stopper{log: log, runDir: runDir, handle: h}, nil
 }
 
 func (s *stopper) close() { s.handle.Close() }
@@ -69,6 +70,9 @@ func (s *stopper) stop(what *guard.Stop) (ended time.Duration, err error) {
 			}
 		})
 	}
+	over := make(chan struct{})
+	defer close(over)
+	go s.freeKeepers(over)
 	// Addresses are removed one after the other, by one socket, while processes die.
 	wait.Go(func() {
 		defer done()

@@ -115,7 +115,7 @@ func (l *loop) open() (err error) {
 	if l.opener, err = guard.NewOpener(id.ClusterUUID, id.Node, append([][]byte{id.Secret}, id.Accept...)...); err != nil {
 		return err
 	}
-	if l.stopper, err = newStopper(l.log); err != nil {
+	if l.stopper, err = newStopper(l.log, l.o.RunDir); err != nil {
 		return err
 	}
 	if l.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {

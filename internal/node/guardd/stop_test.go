@@ -138,7 +138,7 @@ func hierarchies(t *testing.T) map[string]string {
 
 func testStopper(t *testing.T) *stopper {
 	t.Helper()
-	s, err := newStopper(slog.New(slog.DiscardHandler))
+	s, err := newStopper(slog.New(slog.DiscardHandler), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

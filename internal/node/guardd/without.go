@@ -12,8 +12,8 @@ import (
 
 // StopProtected ends what guard protects as guard would, for a clusterd whose
 // guard is gone.
-func StopProtected(log *slog.Logger, what []*guardpb.Protect, within time.Duration) error {
-	s, err := newStopper(log)
+func StopProtected(log *slog.Logger, runDir string, what []*guardpb.Protect, within time.Duration) error {
+	s, err := newStopper(log, runDir)
 	if err != nil {
 		return err
 	}

@@ -116,8 +116,8 @@ func (m cfsMount) startKeeper() error {
 	return m.Save(host.Record{Main: st.Process, Session: st.Session})
 }
 
-// abortIfKilled fails the mount's requests once all its daemons are killed, as at the lease's end. A keeper that
-// waits for its dead client can't exit before that. Guard waits for the exit, so no clean would come.
+// abortIfKilled fails the mount's requests once somebody has killed all its daemons. A keeper that waits for its dead
+// client can't exit before that, and would count as alive. At the lease's end guard does this itself.
 func (m cfsMount) abortIfKilled() {
 	members, err := m.Members()
 	if err != nil || slices.ContainsFunc(members, func(p host.ProcStat) bool { return !p.Killed }) {
