@@ -318,7 +318,7 @@ func operateOnline(w *model.Instance) bool {
 	why := w.Unmet(c.To)
 	if why == "" {
 		if why = w.Evicting(c.To); why != "" {
-			w.Claims = c.To.Node
+			claim(w, c.To)
 		}
 	}
 	if why != "" {
@@ -366,8 +366,9 @@ func ownParts(w *model.Instance, sp *model.Spot) *model.Spot {
 // giveUp ends an online or switch that has no target any more. A switched
 // group then finds a node as after a fault, its source included.
 func giveUp(w *model.Instance, why string) {
+	w.Book.BoundFor = ""
 	if w.Op.GetKind() == model.OpSwitch {
-		w.Book.Active, w.Book.BoundFor = "", ""
+		w.Book.Active = ""
 	}
 	orders.End(w, model.Failed, why)
 }

@@ -250,7 +250,7 @@ func findPlace(w *model.Instance) {
 		return
 	}
 	if why := w.Evicting(c.To); why != "" {
-		w.Claims = c.To.Node
+		claim(w, c.To)
 		b.Waiting = why
 		return
 	}
@@ -265,6 +265,18 @@ func findPlace(w *model.Instance) {
 		}
 	}
 	arrive(w, &c, true, cause, "")
+}
+
+// claim has the groups leave a node that may not stay when the instance comes.
+//
+// The preferred group may be among them, or depend on one of them. Another node would then rank first, and lose its
+// groups in turn. So an instance with a preference keeps its choice. Load and round robin only favour a node that
+// groups leave.
+func claim(w *model.Instance, to *model.Spot) {
+	w.Claims = to.Node
+	if w.Preferred != nil {
+		w.Book.BoundFor = to.Node
+	}
 }
 
 // arrive brings the instance to the node that was chosen, after preonline has

@@ -118,16 +118,19 @@ func Choose(w *model.Instance, r model.Ranking, manual bool) Choice {
 // boundWhy says why the instance goes to the node that it is bound for.
 func boundWhy(w *model.Instance, sp *model.Spot) string {
 	b := w.Book
+	failsBack := w.Attr.FailsBack && sp.Node == w.SystemList()[0]
 	switch {
 	case w.Retrying(sp) && w.Election != nil && b.GetRetries() > w.Attr.OnlineRetryLimit:
 		return fmt.Sprintf("%s has restarted on %s with its data, and leads again", w.Election.Promotes, sp.Node)
 	case w.Retrying(sp):
 		return fmt.Sprintf("onlineRetryLimit allows another try on %s (%d of %d)", sp.Node, b.GetRetries(),
 			w.Attr.OnlineRetryLimit)
-	case w.Op != nil:
+	case w.Op.GetKind() == model.OpSwitch:
 		return sp.Node + " was chosen when the switch began"
 	case w.Election != nil && sp.Node == b.GetLead().GetNode():
 		return sp.Node + " has led last"
+	case w.Preferred != nil && !failsBack:
+		return sp.Node + " was chosen, and other groups have made way there"
 	}
 	return "failback is automatic"
 }
