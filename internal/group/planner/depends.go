@@ -66,7 +66,7 @@ func hopeless(w *model.Instance, depth int) (why string) {
 		if asked != nil && sp != asked {
 			continue // it goes nowhere else
 		}
-		if why = cmp.Or(w.GivesWay(sp), givenUp(w, sp, depth+1)); why == "" {
+		if why = cmp.Or(w.GivesWay(sp), w.Vetoed(sp), givenUp(w, sp, depth+1)); why == "" {
 			return ""
 		}
 	}
