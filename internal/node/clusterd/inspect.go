@@ -129,7 +129,7 @@ func spaceTrouble(stateDir, runDir string) string {
 	return ""
 }
 
-// synced notes how long a write of the log took. Leases need no disk, but each step of a failover does.
+// synced notes how long a write of the log took. A renewal needs no disk, but each step of a failover does.
 func (n *node) synced(took time.Duration) {
 	in := &n.inspection
 	in.syncs = append(in.syncs[max(0, len(in.syncs)-syncsKept+1):], took)
