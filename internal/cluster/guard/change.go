@@ -46,15 +46,22 @@ func (c *Core) hurry() {
 	c.soonest(c.nextBeat)
 }
 
-// answerConfigure at once, or when the last lease by longer timers is over.
-func (c *Core) answerConfigure(call uint64) {
-	c.change.calls = append(c.change.calls, call)
-	c.finishChange()
+// confirmAt is when guard may answer a configuration (L10). The cluster then no longer waits for a lease that was earned
+// by longer timers or in an older view. So that lease must be over, and so must the stop that follows it.
+func (c *Core) confirmAt() time.Duration {
+	switch {
+	case c.lease.state == leaseHeld:
+		return c.change.leaseEnd
+	case c.stop.unconfirmed:
+		return c.stop.provenAt
+	}
+	return 0
 }
 
+// finishChange answers the configurations, once it may.
 func (c *Core) finishChange() {
-	if c.now < c.change.leaseEnd && c.lease.state == leaseHeld {
-		c.soonest(c.change.leaseEnd)
+	if at := c.confirmAt(); c.now < at {
+		c.soonest(at)
 		return
 	}
 	for _, call := range c.change.calls {

@@ -362,7 +362,7 @@ func (c *Core) schedule() {
 	}
 	c.deadlines.wake(sooner)
 	if len(c.change.calls) > 0 {
-		sooner(c.change.leaseEnd)
+		sooner(c.confirmAt())
 	}
 	for _, p := range c.peers {
 		if p != c.self {

@@ -171,6 +171,7 @@ func (c *Core) endLease(reason string) {
 		c.stop.quiet = !c.engineUp || c.stop.left
 	}
 	c.lease.state, c.lease.reason, c.stop.unconfirmed = leaseStopping, reason, true
+	c.stop.provenAt = c.now + c.inact + c.watchdog
 	c.lease.until, c.lease.inherited, c.lease.carried, c.lease.extended, c.lease.sent = 0, 0, 0, 0, 0
 	c.saveDue = true
 	c.deadlines.drop()

@@ -30,6 +30,8 @@ type stopping struct {
 	beganQuiet bool          // the running stop began after quiet
 	// Since the end of the lease no stop has been confirmed, or the newest one failed.
 	unconfirmed bool
+	// From then on the cluster counts even an unconfirmed stop as done: time or the watchdog proves it.
+	provenAt time.Duration
 	// Groups that the running stop covers.
 	covered []*guardpb.Protect
 

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -99,5 +100,45 @@ func TestAcknowledgementEndsWithThePoints(t *testing.T) {
 	l.pass(l.now+20*time.Millisecond, func(*guardpb.WitnessWanted) *guardpb.WitnessAcked { return nil })
 	if l.LeaseHeld(l.now) {
 		t.Fatal("the lease by points that vote no more goes on")
+	}
+}
+
+// A lease that rests on the points ends with a view that has a member in their place. The members of that view know
+// nothing of the lease, so the cluster waits for it only until this node confirms the view (L10).
+func TestViewIsConfirmedOnlyAfterTheStop(t *testing.T) {
+	const call, watchdog = 77, 2 * time.Second
+	for _, c := range []struct {
+		name string
+		stop error
+		// after is the time from the lease's end to the answer.
+		after time.Duration
+	}{
+		{"the stop succeeds", nil, 100 * time.Millisecond},
+		{"a process does not end", errors.New("process 7 does not end"), time.Second + watchdog},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			l := newLastOfTwo()
+			l.Watchdog(0, watchdog)
+			l.pass(time.Second, acked)
+			next := goodConfigure()
+			next.Epoch++
+			next.Peers = append(next.Peers, &guardpb.Peer{Node: "c", RaftId: 3, GuardIncarnation: 1})
+			ended := l.now
+			l.Engine(ended, &guardpb.ToGuard{Call: call, Body: &guardpb.ToGuard_Configure{Configure: next}})
+			if l.LeaseHeld(ended) {
+				t.Fatal("the lease goes on")
+			}
+			isAnswer := func(f *guardpb.FromGuard) bool { return f.GetDone().GetCall() == call }
+			for !slices.ContainsFunc(l.Take().Engine, isAnswer) && l.now < time.Minute {
+				l.now += 10 * time.Millisecond
+				if l.now == ended+100*time.Millisecond {
+					l.Stopped(l.now, 0, c.stop)
+				}
+				l.Tick(l.now)
+			}
+			if after := l.now - ended; after != c.after {
+				t.Errorf("the view is confirmed %v after the lease's end, not %v", after, c.after)
+			}
+		})
 	}
 }
