@@ -46,6 +46,8 @@ type guardInfo struct {
 	paced         pacedBy
 	leaveCall     uint64
 	reset         bool // it was told to
+	// leaverServesUntil: a node that has left may hold its lease until then, since it hears of that only afterwards.
+	leaverServesUntil time.Duration
 	// lastVoteBy: see owesVote; 0: this node has not left.
 	lastVoteBy    time.Duration
 	leaveWanted   bool // it was told to end, which is for this node to leave the cluster
@@ -292,6 +294,9 @@ func (e *Engine) register() {
 // othersMayServe says whether the cluster may not have stopped yet, although guard has counted enough nodes. With a low
 // seedNodes, a minority can win the coordination points from a node whose lease still runs.
 func (e *Engine) othersMayServe() bool {
+	if e.now < e.guard.leaverServesUntil {
+		return true
+	}
 	heard, unproven := 1, false
 	for node := range e.s.GetNodes() {
 		fence := e.s.GetNodeStatus()[node].GetFence()
