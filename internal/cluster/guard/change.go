@@ -46,6 +46,15 @@ func (c *Core) hurry() {
 	c.soonest(c.nextBeat)
 }
 
+// answerConfigure at once, or as soon as guard may.
+func (c *Core) answerConfigure(call uint64) {
+	c.change.calls = append(c.change.calls, call)
+	if c.lease.state == leaseHeld {
+		c.updateLease() // the configuration may have ended it
+	}
+	c.finishChange()
+}
+
 // confirmAt is when guard may answer a configuration (L10). The cluster then no longer waits for a lease that was earned
 // by longer timers or in an older view. So that lease must be over, and so must the stop that follows it.
 func (c *Core) confirmAt() time.Duration {

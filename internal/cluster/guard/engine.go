@@ -77,7 +77,7 @@ func (c *Core) Engine(now time.Duration, m *guardpb.ToGuard) {
 		if err = checkConfigure(c.cfg.Node, b.Configure); err == nil {
 			c.configure(proto.CloneOf(b.Configure))
 			if answered = m.GetCall() != 0; answered {
-				c.change.calls = append(c.change.calls, m.GetCall()) // settle first looks whether this ends the lease
+				c.answerConfigure(m.GetCall())
 			}
 		}
 	case *guardpb.ToGuard_Tick:
