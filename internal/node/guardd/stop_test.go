@@ -300,7 +300,8 @@ func TestLeaseEndStopsEverything(t *testing.T) {
 		t.Fatal("the addresses are not there")
 	}
 	conf.RaftId, conf.Peers[0].RaftId = 0, 0
-	e.configure(conf)
+	// An answer would come only after the stop (L10), and the wait for it would take the frames of the lease.
+	e.send(&guardpb.ToGuard{Body: &guardpb.ToGuard_Configure{Configure: conf}})
 	l := e.awaitLease(false, true)
 	if !strings.Contains(l.Reason, "not a member") {
 		t.Errorf("reason %q", l.Reason)
