@@ -55,8 +55,8 @@ func (c *Core) answerConfigure(call uint64) {
 	c.finishChange()
 }
 
-// confirmAt is when guard may answer a configuration (L10). The cluster then no longer waits for a lease that was earned
-// by longer timers or in an older view. So that lease must be over, and so must the stop that follows it.
+// confirmAt is when guard may answer a configuration (L10). The cluster then no longer waits for a lease that was
+// earned by longer timers or in an older view. So that lease must be over, and so must the stop that follows it.
 func (c *Core) confirmAt() time.Duration {
 	switch {
 	case c.lease.state == leaseHeld:

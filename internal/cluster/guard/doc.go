@@ -56,7 +56,8 @@
 //	L9  An announced silence lengthens a lease that is held; it never revives one.
 //	L10 That this node runs by shorter timers is confirmed only when no lease that was
 //	    earned by longer ones is left: the cluster waits by the longer ones until then.
-//	    Neither timers nor a view are confirmed between the end of a lease and the end of its stop.
+//	    Neither timers nor a view are confirmed between the end of a lease and the end of its stop. A stop that
+//	    fails holds that up for peerinact and the watchdog's time-out.
 //	L11 What goes on since this node was detached is under no lease, and while there is any no goodbye is said. It is
 //	    taken up when this node takes a lease, before anyone is told of that, or stopped by order of the engine.
 //	L12 The end of processes ends no mount. While something is up without a process that writes data which other nodes can
