@@ -73,6 +73,9 @@ func (c *Client) SetAttr(s SetAttr) (e Entry, _ fs.Errno) {
 			set = proto.CloneOf(set)
 			set.Mode = new(withoutPrivileges(f.attr, s.Caller))
 			s.OwnerOnly = s.OwnerOnly || set.Size == nil && *set.Mode != f.attr.GetMode()&^fs.TypeMask
+			if set.Size == nil && set.Uid == nil && set.Gid == nil {
+				set.Uid = new(f.attr.GetUid()) // the server must still make a chown, which removes capabilities
+			}
 		}
 		if s.OwnerOnly && !s.Caller.ActsAs(f.attr.GetUid()) {
 			return fs.EPERM

@@ -128,6 +128,9 @@ func (s *Session) handleXattr(r *request) fs.Errno {
 			s.Client.BetweenWrites(r.NodeId)
 			return fs.ENODATA
 		}
+		if name == "security.capability" && r.changesOwner() {
+			return fs.OK // Linux sends this ahead of a chown, which may yet be refused, and else removes it too
+		}
 		return s.Client.SetXattr(client.Xattr{
 			Request: r.id(), File: r.NodeId, Name: []byte(name), Remove: true, Caller: r,
 		})
