@@ -14,10 +14,11 @@
 //   - every call gets exactly one [CallDone].
 //   - frames to guard arrive in order while the connection lasts.
 //
-// Rooms: raft.go (log and apply), elect.go (who leads), views.go (the leader's
-// view changes), join.go (coming and going of incarnations), detach.go (detached nodes, fail-fast), guard.go
-// (what guard is told and says), groups.go (planner and agents), clock.go (the cluster's clock), triggers.go (trigger
-// programs and signals), actions.go (actions of resources, events), propose.go (commands on their way), peers.go (messages).
+// Rooms: raft.go (log and apply), elect.go (who leads), views.go (the leader's view changes), join.go (coming and going
+// of incarnations), detach.go (detached nodes, fail-fast), guard.go (what guard is told and says), coldstart.go (when
+// the cluster starts from cold), groups.go (planner and agents), clock.go (the cluster's clock), triggers.go (trigger
+// programs and signals), actions.go (actions of resources, events), propose.go (commands on their way), peers.go
+// (messages).
 //
 //	E1  a view change is acknowledged in the log only after guard has put its epoch into its acknowledgements
 //	E2  nothing is brought online here except as a member of the applied view, under a lease, and caught up with the log
@@ -30,4 +31,5 @@
 //	E8  a trigger program runs only under a lease, and at least once; how it ended is told until the state knows
 //	E9  a leader that has been without its lease plans only after it has had the tickets of global groups doubted
 //	E10 a group whose ticket is leased starts only while guard has its deadline, and confirms only what guard has
+//	E11 unless an administrator orders it, a cold start needs every other node heard and unseeded, or without a lease
 package engine

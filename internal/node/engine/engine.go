@@ -229,6 +229,7 @@ type Engine struct {
 	lead     leading
 	outside  outside
 	guard    guardInfo
+	cold     coldStart
 	waiting  proposals
 	groups   groupsInfo
 	triggers triggersInfo

@@ -48,8 +48,6 @@ type groupsInfo struct {
 	// Plan revision that was planned from last, and when the planner wants to be asked again even so.
 	planned  uint64
 	planWake time.Duration
-	// When this leader goes on without the nodes that are missing since a cold start; 0: it may not.
-	seedAt time.Duration
 	// When the results of drills are next compared with those of other nodes.
 	compareDrillsAt time.Duration
 	// Guard has held a lease as this incarnation.
@@ -169,7 +167,6 @@ func (e *Engine) planOn(term uint64) {
 	ticketsJudged := e.settleDoubt()
 	if !e.raft.IsLeader() || e.appliedTerm != term || !e.seeded() {
 		g.planned, g.planWake = 0, 0
-		e.seedWithPoints(e.raft.IsLeader() && e.appliedTerm == term)
 		return
 	}
 	due := g.planWake != 0 && e.now >= g.planWake
@@ -185,38 +182,6 @@ func (e *Engine) planOn(term uint64) {
 		return
 	}
 	e.submitAsLeader("plan", &statepb.Command{Change: &statepb.Command_Plan{Plan: plan}})
-}
-
-// seeded: enough nodes have seen each other, and what follows from a cold
-// start has been committed.
-func (e *Engine) seeded() bool {
-	if !e.guard.peers.GetSeeded() {
-		return false
-	}
-	return !e.guard.peers.GetCold() || e.s.GetNodeStatus()[e.node].GetColdGuard() == e.guard.incarnation
-}
-
-// seedGrace lets the nodes that were switched on together find each other first.
-const seedGrace = 10 * time.Second
-
-// seedWithPoints starts a cluster of which only half the nodes have come back. A leader that has committed an entry
-// in a view of all nodes has a majority of all voters behind it, so here the coordination point counts like a node. A
-// smaller view proves less: a node outside it may have been reseeded since. Each group still waits for its usual proof.
-func (e *Engine) seedWithPoints(leads bool) {
-	g := &e.groups
-	m := e.self()
-	if !leads || m == nil || e.guard.peers.GetSeeded() || e.s.GetCluster().GetSeedNodes() != 0 {
-		g.seedAt = 0
-		return
-	}
-	if g.seedAt == 0 && len(e.s.GetView().GetMembers()) == len(e.s.GetNodes()) {
-		g.seedAt = e.now + seedGrace
-	}
-	if g.seedAt == 0 || e.now < g.seedAt || m.GetGuardIncarnation() != e.guard.incarnation ||
-		e.s.GetNodeStatus()[e.node].GetColdGuard() == e.guard.incarnation {
-		return
-	}
-	e.sayClusterStarted(m)
 }
 
 // desire hands the applied state to the agents, if anything in it or about

@@ -46,8 +46,6 @@ type guardInfo struct {
 	paced         pacedBy
 	leaveCall     uint64
 	reset         bool // it was told to
-	// leaverServesUntil: a node that has left may hold its lease until then, since it hears of that only afterwards.
-	leaverServesUntil time.Duration
 	// lastVoteBy: see owesVote; 0: this node has not left.
 	lastVoteBy    time.Duration
 	leaveWanted   bool // it was told to end, which is for this node to leave the cluster
@@ -235,6 +233,7 @@ func (e *Engine) guardOn() {
 		g.nextTick = 0
 		return
 	}
+	e.coldStartOn()
 	e.configureGuard()
 	if epoch := e.appendedEpoch(); e.lateGuard == 0 && epoch < g.appended {
 		// The view change that guard was told of was refused, or is gone from
@@ -285,39 +284,7 @@ func (e *Engine) register() {
 		}}})
 		return
 	}
-	hasSaidSo := e.s.GetNodeStatus()[e.node].GetColdGuard() == g.incarnation
-	if g.peers.GetCold() && !hasSaidSo && e.self() != nil && e.groups.caughtUp && !e.othersMayServe() {
-		e.sayClusterStarted(m)
-	}
-}
-
-// othersMayServe says whether the cluster may not have stopped yet, although guard has counted enough nodes. With a low
-// seedNodes, a minority can win the coordination points from a node whose lease still runs.
-func (e *Engine) othersMayServe() bool {
-	if e.now < e.guard.leaverServesUntil {
-		return true
-	}
-	heard, unproven := 1, false
-	for node := range e.s.GetNodes() {
-		fence := e.s.GetNodeStatus()[node].GetFence()
-		switch {
-		case node == e.node:
-		case e.guard.heard(node):
-			heard++
-		case state.MemberOf(e.s, node) != nil:
-			unproven = true
-		case fence != nil && fence.GetProven() == statepb.Proof_PROOF_UNSPECIFIED:
-			unproven = true
-		}
-	}
-	majority := state.Majority(len(e.s.GetNodes()))
-	count := int(e.s.GetCluster().GetSeedNodes())
-	return count != 0 && count < majority && heard < majority && unproven
-}
-
-func (e *Engine) sayClusterStarted(m *statepb.Member) {
-	started := &statepb.ClusterStarted{Node: e.node, RaftId: m.GetRaftId(), GuardIncarnation: e.guard.incarnation}
-	e.submitOnce("cold", &statepb.Command{Change: &statepb.Command_ClusterStarted{ClusterStarted: started}})
+	e.announceColdStart()
 }
 
 // passOnHeardAgain to the leader, until the suspicion has ended.
@@ -384,12 +351,13 @@ type configuredFrom struct {
 	raftID      uint64
 	incarnation uint64
 	removed     bool
+	mayStart    bool
 }
 
 // configureGuard sends what guard runs by, if it has changed.
 func (e *Engine) configureGuard() {
 	g := &e.guard
-	from := configuredFrom{e.s, e.applied, e.RaftID(), g.incarnation, e.outside.removed}
+	from := configuredFrom{e.s, e.applied, e.RaftID(), g.incarnation, e.outside.removed, e.cold.allowed}
 	if g.configured != nil && from == g.madeFrom || e.detaching() || e.owesVote() {
 		return
 	}
@@ -419,13 +387,7 @@ func (e *Engine) guardConfiguration() *guardpb.Configure {
 		Heartbeat:   durationpb.New(hb), Peertrouble: durationpb.New(trouble), Peerinact: durationpb.New(inact),
 		EngineDownLimit: durationpb.New(timers.EngineDownLimit(e.s.GetCluster())),
 		Epoch:           e.s.GetView().GetEpoch(),
-		SeedNodes:       e.s.GetCluster().GetSeedNodes(),
-	}
-	if c.SeedNodes == 0 {
-		c.SeedNodes = uint32(state.Majority(len(nodes)))
-	}
-	if by := e.s.GetStartedBy(); by.GetNode() == e.node && by.GetRaftId() == e.RaftID() && by.GetGuardIncarnation() == e.guard.incarnation {
-		c.SeedNodes = 1 // it was committed in this guard's name: by its count, or by an administrator who does not wait for it
+		SeedNodes:       e.guardAwaits(),
 	}
 	if !e.outside.removed {
 		c.RaftId = e.self().GetRaftId()

@@ -280,9 +280,6 @@ func (e *Engine) apply(ent *raftpb.Entry) {
 	if o.ViewChanged {
 		e.viewApplied()
 	}
-	if o.ViewChanged && c.GetLeave() != nil && e.groups.caughtUp {
-		e.guard.leaverServesUntil = e.now + state.Peerinact(e.s)
-	}
 	e.resolve(c, o)
 }
 
