@@ -186,8 +186,7 @@ func relax(w *model.Instance) (relaxed *model.Spot) {
 	return relaxed
 }
 
-const notSeeded = "too few nodes have been seen together since the cluster started (seedNodes): " +
-	"start the missing nodes, or go on without them by holdfast cluster seed"
+const notSeeded = "the cluster has not finished its cold start: holdfast status says what that waits for"
 
 // findPlace finds a node for an instance that shall be online and is not.
 func findPlace(w *model.Instance) {

@@ -141,6 +141,8 @@ func (e fakeEngine) MayAct() bool                       { return false }
 func (e fakeEngine) Joint() bool                        { return false }
 func (e fakeEngine) PointStatus() []witness.PointStatus { return nil }
 
+func (e fakeEngine) StartWaitsFor() ([]string, time.Duration) { return nil, 0 }
+
 type fakeDisk struct{ b *bench }
 
 func (d fakeDisk) Save(b logstore.Batch) error {

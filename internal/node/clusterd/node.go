@@ -40,6 +40,7 @@ type (
 		Joint() bool
 		MayAct() bool
 		PointStatus() []witness.PointStatus
+		StartWaitsFor() (nodes []string, grace time.Duration)
 	}
 	disk interface {
 		Save(logstore.Batch) error

@@ -37,7 +37,21 @@ func (e *Engine) coldStartOn() {
 	e.countPoints()
 	// Once the state names this guard, it is newer than the boot.
 	upToDate := e.groups.caughtUp && e.self().GetGuardIncarnation() == e.guard.incarnation
-	c.allowed = upToDate && e.enoughNodes() && !e.othersMayServe()
+	c.allowed = upToDate && e.enoughNodes() && len(e.mayServe()) == 0
+}
+
+// StartWaitsFor says what a cold start waits for besides seedNodes. With enough nodes, those are the others that may
+// still serve. With too few, grace is how long a leader waits before the coordination points count; 0: they will not.
+func (e *Engine) StartWaitsFor() (nodes []string, grace time.Duration) {
+	switch {
+	case e.self() == nil || e.guard.peers.GetSeeded():
+		return nil, 0
+	case e.enoughNodes():
+		return e.mayServe(), 0
+	case e.cold.pointsCountAt != 0:
+		return nil, seedGrace
+	}
+	return nil, 0
 }
 
 // countPoints lets a cluster start of which only half the nodes have come back. A leader that has committed an entry
@@ -75,15 +89,15 @@ func (e *Engine) seedNodes() int {
 	return state.Majority(len(e.s.GetNodes()))
 }
 
-// othersMayServe looks at the nodes that guard does not hear. One that it hears serves nothing, or guard would be
+// mayServe returns the unheard nodes that may hold a lease. One that guard hears serves nothing, or guard would be
 // seeded.
-func (e *Engine) othersMayServe() bool {
-	for node := range e.s.GetNodes() {
+func (e *Engine) mayServe() (nodes []string) {
+	for _, node := range state.SortedKeys(e.s.GetNodes()) {
 		if node != e.node && !e.guard.heard(node) && e.mayHoldLease(node) {
-			return true
+			nodes = append(nodes, node)
 		}
 	}
-	return false
+	return nodes
 }
 
 func (e *Engine) mayHoldLease(node string) bool {

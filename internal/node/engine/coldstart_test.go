@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -50,6 +51,9 @@ func TestColdStartWaitsForEveryLease(t *testing.T) {
 			}
 			if got := mayStartAfter(state.Peerinact(e.s)); got != c.later {
 				t.Errorf("after peerinact, the cluster may start: %v", got)
+			}
+			if named, _ := e.StartWaitsFor(); slices.Equal(named, []string{"n3"}) == c.later {
+				t.Errorf("after peerinact, the start is said to wait for %v", named)
 			}
 			n2.State = guardpb.LinkState_LINK_STATE_DOWN
 			if mayStartAfter(0) {

@@ -40,8 +40,14 @@ var (
 		advice: "start or reconnect {nodes}. If that is lost for good, see holdfast cluster reseed --help"})
 	notSeeded = define(kind{code: "not-seeded", level: fails,
 		text:   "groups are not started before {needed} nodes have been seen together",
-		advice: "start the missing nodes, or go on without them by holdfast cluster seed",
+		advice: "start the missing nodes{, or wait up to grace}, or go on without them by holdfast cluster seed",
 		about:  "Only a warning without groups."})
+	startWaits = define(kind{code: "start-waits", level: fails,
+		text: "groups are not started while {nodes} may still serve",
+		advice: "wait: this ends by itself unless links are broken. Then repair those to {nodes}, " +
+			"or run holdfast cluster seed{ on leader}",
+		about: "After a cold start, until the nodes that stay away have lost their leases. " +
+			"Only a warning without groups."})
 	irregular = define(kind{code: "irregular", level: warns,
 		text:   "{node} needs a longer peerinact than auto chooses: {why}",
 		advice: "remove the cause, or use holdfast cluster set --peerinact"})

@@ -78,6 +78,26 @@ func TestLostNodeFoldsOnlyItsOwnDisks(t *testing.T) {
 	}
 }
 
+func TestColdStartSaysWhatItWaitsFor(t *testing.T) {
+	const tooFew = "failed: groups are not started before 2 nodes have been seen together"
+	for _, c := range []struct {
+		mayServe        []string
+		grace           time.Duration
+		verdict, advice string
+	}{
+		{nil, 0, tooFew, "start the missing nodes, or go on"},
+		{nil, 10 * time.Second, tooFew, "or wait up to 10s"},
+		{[]string{"n3"}, 0, "failed: groups are not started while n3 may still serve", "holdfast cluster seed on n1"},
+	} {
+		f := threeNodes("shop")
+		f.Local.Peers.Seeded, f.Local.MayServe, f.Local.SeedGrace = false, c.mayServe, c.grace
+		r := Judge(f)
+		if !strings.HasPrefix(r.Verdict, c.verdict) || !strings.Contains(strings.Join(r.Notes, "\n"), c.advice) {
+			t.Errorf("%s\n%q", r.Verdict, r.Notes)
+		}
+	}
+}
+
 func TestVerdictLeavesALongReasonToItsCondition(t *testing.T) {
 	for _, repeats := range []int{1, 50} {
 		why := strings.Repeat("FATAL: it has failed; ", repeats)

@@ -20,6 +20,10 @@ type Local struct {
 	Lease Lease
 	// Peers as guard sees them, nil: guard is not connected.
 	Peers *guardpb.Peers
+	// MayServe are the nodes for whose leases a cold start waits, although it has enough nodes.
+	MayServe []string
+	// SeedGrace is how long a cold start with too few nodes waits before it goes on by itself; 0: it does not go on.
+	SeedGrace time.Duration
 	// Links has counters of each link to each peer.
 	Links []*guardpb.LinkStats
 	// Points are the coordination points as this node sees them.

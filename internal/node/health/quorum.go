@@ -20,7 +20,7 @@ func (j *judge) lease() {
 	case j.Local.Leader == "":
 		j.add(noLeader, nil)
 	case j.awaitsSeed():
-		if c := j.add(notSeeded, j.seedArgs()); len(j.Groups) == 0 {
+		if c := j.add(j.whyNotSeeded()); len(j.Groups) == 0 {
 			c.level = warns
 		}
 	}
@@ -28,16 +28,23 @@ func (j *judge) lease() {
 
 func (f *Facts) awaitsSeed() bool { return f.Local.Peers != nil && !f.Local.Peers.GetSeeded() }
 
-func (f *Facts) seedArgs() args {
-	return args{"node": f.Local.Node, "needed": int(config.SeedNodes(state.Configuration(f.State)))}
+func (f *Facts) whyNotSeeded() (*kind, args) {
+	if len(f.Local.MayServe) > 0 {
+		return startWaits, args{"node": f.Local.Node, "nodes": f.Local.MayServe, "leader": f.Local.Leader}
+	}
+	a := args{"node": f.Local.Node, "needed": int(config.SeedNodes(state.Configuration(f.State)))}
+	if f.Local.SeedGrace > 0 {
+		a["grace"] = f.Local.SeedGrace
+	}
+	return notSeeded, a
 }
 
-// NotSeeded says that groups wait for more nodes after a cold start, and what to do; empty: they do not.
+// NotSeeded says what groups wait for after a cold start, and what to do; empty: they do not.
 func (f *Facts) NotSeeded() string {
 	if !f.awaitsSeed() {
 		return ""
 	}
-	return newCondition(notSeeded, f.seedArgs()).message()
+	return newCondition(f.whyNotSeeded()).message()
 }
 
 func (j *judge) quorum() {

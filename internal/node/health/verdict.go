@@ -158,6 +158,8 @@ func (j *judge) running() string {
 		return ""
 	case up == 0:
 		return "no group is online; "
+	case j.awaitsSeed():
+		return "" // what the log says may be from before the cluster stopped
 	case up == all:
 		return "all groups are online, but "
 	case up == 1:
