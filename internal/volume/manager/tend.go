@@ -31,7 +31,12 @@ func (g *group) keepTending() {
 		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.MissingSoleDisk(c, v) != "" }) {
 			longer = min(pause+pause/8, tendUrgent)
 		}
-		g.m.Sleep(g.life, calls.RetryFirst) // a round may stir itself
+		// A round may stir itself. One that has failed may do so for as long as the cause lasts.
+		calm := calls.RetryFirst
+		if err != nil {
+			calm = calls.RetryCalm
+		}
+		g.m.Sleep(g.life, calm)
 		if g.m.Within(g.life, pause, func() bool { return g.tendWakeups != seen }) {
 			pause = tendFirst
 		} else {
