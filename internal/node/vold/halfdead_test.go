@@ -106,7 +106,11 @@ func TestAdoptedOldCopy(t *testing.T) {
 	if v := h.volume("v"); v.State == v1.VolumeState_VOLUME_STATE_HEALTHY {
 		t.Errorf("after the import: %v", v)
 	}
-	h.becomes("v", v1.VolumeState_VOLUME_STATE_SYNCING)
+	// The old plex starts as active, is taken out for what it lacks, and only then returns to be filled.
+	h.until("the old plex is being filled", func() bool {
+		v := h.volume("v")
+		return v.State == v1.VolumeState_VOLUME_STATE_SYNCING && v.Plexes[1].State != "active"
+	})
 	if tasks := do(h, h.tasks.List, &v1.ListTasksRequest{}).Tasks; len(tasks) == 0 {
 		t.Error("no task shows the copy")
 	}
