@@ -108,6 +108,7 @@ func TestVMWatchdogAfterAStopThatFails(t *testing.T) {
 		t.Fatal(msg)
 	}
 	conf.RaftId, conf.Peers[0].RaftId = 0, 0
-	e.configure(conf)
+	// After a stop that fails, an answer would come only when the watchdog has had its time (L10).
+	e.send(&guardpb.ToGuard{Body: &guardpb.ToGuard_Configure{Configure: conf}})
 	perish(t)
 }
