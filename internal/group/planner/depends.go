@@ -180,18 +180,20 @@ func clearParents(w *model.Instance) {
 	}
 }
 
-// dragged says why the instance leaves h for a parent that may drag it and cannot
-// run there, but could elsewhere together with it, or that goes home; empty: it stays. What an
-// administrator does by hand drags nobody.
-func dragged(w *model.Instance, h *model.Spot) string {
+// dragged says for which parent the instance leaves h, and why. That one may drag it, and goes home, or cannot run on h
+// but could elsewhere together with it. Nil: it stays. What an administrator does by hand drags nobody.
+func dragged(w *model.Instance, h *model.Spot) (*model.Instance, string) {
 	if !w.FailsOver() || w.Book.GetOperation() != 0 {
-		return ""
+		return nil, ""
 	}
 	for _, d := range w.Parents {
 		if !placement.Drags(d) || !placement.AwaitsPlace(d.Parent.Instances[0]) {
 			continue
 		}
 		p := d.Parent.Instances[0]
+		if !p.MayMove(w, h.Node) {
+			continue
+		}
 		bound := ""
 		if placement.Leads(d) {
 			bound = p.Book.GetBoundFor()
@@ -210,17 +212,17 @@ func dragged(w *model.Instance, h *model.Spot) string {
 				continue
 			}
 			if placement.ComesBack(w, h) {
-				return ""
+				return nil, ""
 			}
 			if why != "" {
-				return fmt.Sprintf("%s, which requires it, can run on %s and not on %s: %s",
+				return p, fmt.Sprintf("%s, which requires it, can run on %s and not on %s: %s",
 					d.Parent.Config.GetName(), sp.Node, h.Node, why)
 			}
 			if sp.Node == bound {
-				return fmt.Sprintf("%s, which requires it, goes to %s: %s",
+				return p, fmt.Sprintf("%s, which requires it, goes to %s: %s",
 					d.Parent.Config.GetName(), sp.Node, p.Book.GetCause())
 			}
 		}
 	}
-	return ""
+	return nil, ""
 }

@@ -155,7 +155,7 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 	at := ""
 	for _, no := range c.Rejected {
 		// with all the room it could not come there, or should not
-		if !no.Room || w.Unmet(w.Spot(no.Node)) != "" || w.Evacuations[no.Node] != nil {
+		if !no.Room || !placement.WantsRoom(w, w.Spot(no.Node)) || w.Evacuations[no.Node] != nil {
 			continue
 		}
 		if w.Ledger.Lacks(w, no.Node, true) == nil { // what is going offline there is enough
@@ -177,6 +177,9 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 		v.W.Book.GivesWayTo = g
 		v.W.Book.Cause = fmt.Sprintf("%s makes room on %s for %s, which has the higher drag priority (%d, it has %d)",
 			v.W.Config.GetName(), at, g, w.Config.GetDragPriority(), v.W.Config.GetDragPriority())
+		if v.W.Stays(v.Sp) { // else it has begun to leave, and waits for its parents
+			w.HasMoved(v.W, at)
+		}
 		orders.TakeOff(v.W, v.Sp, v.W.Book.Cause)
 		if v.W.Home() == nil {
 			v.W.Book.Waiting = v.W.NotClear(v.Sp)
@@ -225,13 +228,11 @@ func victims(w *model.Instance, node string) []model.Holder {
 	return out
 }
 
-// mayDisplace: a group may be pushed off for one of higher drag priority, unless something more important depends on
-// it: that would bring it back at once.
+// mayDisplace: the holder may be pushed off for the instance.
 func mayDisplace(w *model.Instance, h model.Holder) bool {
 	v := h.W
-	return !needs(w.Group, v.Group, 0) && v.Weight < w.Weight &&
-		v.Config.GetDragPriority() < w.Config.GetDragPriority() && h.Sp.Want() == model.WantOnline &&
-		h.Sp.Confirmed() &&
+	return !needs(w.Group, v.Group, 0) && placement.Outranks(w.Group, v.Group) && w.MayMove(v, h.Sp.Node) &&
+		h.Sp.Want() == model.WantOnline && h.Sp.Confirmed() &&
 		v.Held == "" && v.Frozen() == "" && v.SwitchedOff() == "" && len(h.Sp.Stuck) == 0
 }
 

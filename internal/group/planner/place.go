@@ -199,9 +199,7 @@ func findPlace(w *model.Instance) {
 		// Switching on starts a package that was halted.
 		b.HeldOffline, b.IntentOnline, b.Cause = false, true, "switching of "+g+" was switched on"
 	}
-	search := model.Stranding{Wanted: b.IntentOnline, Rank: func() model.Ranking {
-		return placement.Together(w, placement.ByFailOver(w, w.SystemList(), "system list"))
-	}}
+	search := model.Stranding{Wanted: b.IntentOnline, Rank: func() model.Ranking { return placement.Search(w) }}
 	switch {
 	case b.IntentOnline:
 	case !b.AutoStarted && !b.HeldOffline && b.WaitsForNode == "" && !w.StartsItself():
@@ -209,8 +207,6 @@ func findPlace(w *model.Instance) {
 		return
 	case b.AutoStarted, b.HeldOffline, b.WaitsForNode != "":
 		return
-	default:
-		search.Rank = func() model.Ranking { return placement.Together(w, placement.ByAutoStart(w)) }
 	}
 	if !w.Env.Seeded {
 		b.Waiting = notSeeded
@@ -230,7 +226,7 @@ func findPlace(w *model.Instance) {
 	recovered(w)
 	r := search.Rank()
 	if why := cmp.Or(w.AwaitsChildren(r), awaitsEarlier(w)); why != "" {
-		b.Waiting = why
+		b.Waiting = w.AndMovedInVain(why)
 		return
 	}
 	if why := election.Poll(w, r, false); why != "" {
@@ -354,7 +350,7 @@ func strand(w *model.Instance) {
 		noTarget(w, &c)
 		return
 	}
-	w.Book.Waiting = fmt.Sprintf("no node of its autoStartList can run it: %s", c.Sentence())
+	w.Book.Waiting = w.AndMovedInVain("no node of its autoStartList can run it: " + c.Sentence())
 }
 
 // noTarget: the instance stays down until a node can take it.
@@ -367,7 +363,7 @@ func noTarget(w *model.Instance, c *placement.Choice) {
 	case w.Config.GetHybrid():
 		none = fmt.Sprintf("no node of %s can run %s", w.Title(), g)
 	}
-	b.Waiting = fmt.Sprintf("%s: %s", none, c.Sentence())
+	b.Waiting = w.AndMovedInVain(none + ": " + c.Sentence())
 	if retriesItself(w) && slices.ContainsFunc(w.Spots, func(sp *model.Spot) bool { return faultyAt(w, sp) }) {
 		b.Waiting += "; what has failed is tried again after " +
 			protoyaml.Duration(time.Duration(retryWaitMs(w))*time.Millisecond)

@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner/election"
 	"github.com/holdfast-ha/holdfast/internal/group/planner/migration"
 	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
@@ -82,6 +83,7 @@ func forget(w *model.Instance) {
 	b := w.Book
 	gone := func(n string) bool { return !w.Members[n] }
 	b.Tried = slices.DeleteFunc(b.Tried, gone)
+	b.MadeWay = slices.DeleteFunc(b.MadeWay, func(m *statepb.MadeWay) bool { return gone(m.GetNode()) })
 	if w.Home() == nil {
 		b.Parting, b.PartingMs = "", 0
 	}
@@ -221,7 +223,7 @@ func watch(w *model.Instance, h *model.Spot) {
 		}
 		return
 	}
-	if takenDown(w, h) || forced(w, h, cmp.Or(deserted(w, h), dragged(w, h))) {
+	if takenDown(w, h) || forced(w, h, deserted(w, h)) || drag(w, h) {
 		return
 	}
 	b.Waiting = w.Hindrance(h)
@@ -255,6 +257,18 @@ func forced(w *model.Instance, h *model.Spot, why string) bool {
 	return true
 }
 
+// drag takes the instance off its node if a parent drags it to another one. It says whether one does.
+func drag(w *model.Instance, h *model.Spot) bool {
+	parent, why := dragged(w, h)
+	if !forced(w, h, why) {
+		return false
+	}
+	if !w.Stays(w.Home()) { // else preoffline still runs
+		parent.HasMoved(w, h.Node)
+	}
+	return true
+}
+
 // yield takes the instance off where children have come, or are about to, or from
 // where they have gone since its review.
 func yield(w *model.Instance) {
@@ -263,7 +277,9 @@ func yield(w *model.Instance) {
 	}
 	h := w.Home()
 	if w.Stays(h) && h.Order == nil && !h.Takes(model.Send) {
-		forced(w, h, deserted(w, h))
+		if forced(w, h, deserted(w, h)) && !w.Stays(w.Home()) {
+			w.NoteEviction(h)
+		}
 	}
 	for _, sp := range w.Spots {
 		if sp.Member && sp.On.GetProbed() && sp.Order == nil && sp.Want() == model.WantOffline {
@@ -498,7 +514,7 @@ func waitFor(w *model.Instance, node, why string) {
 func unwant(w *model.Instance, why string) {
 	b := w.Book
 	b.IntentOnline, b.HeldOffline, b.Active, b.Online, b.Cause, b.NoTarget = false, true, "", false, "", false
-	b.BoundFor, b.LeftInPart = "", false
+	b.BoundFor, b.LeftInPart, b.MadeWay = "", false, nil
 	if w.Config.GetPackage() != nil {
 		switchOff(w.Group, why) // halting a package turns off that it starts and moves by itself
 	}

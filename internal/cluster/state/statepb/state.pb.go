@@ -424,7 +424,7 @@ func (x Rotate_What) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Rotate_What.Descriptor instead.
 func (Rotate_What) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94, 0}
 }
 
 // State is what every node agrees on at one index of the log.
@@ -3557,6 +3557,8 @@ type Instance struct {
 	VetoedMs int64             `protobuf:"varint,34,opt,name=vetoed_ms,json=vetoedMs,proto3" json:"vetoed_ms,omitempty"`
 	// The last evacuation that took it offline: that operation waits until it is online again.
 	Evacuation uint64 `protobuf:"varint,35,opt,name=evacuation,proto3" json:"evacuation,omitempty"`
+	// Each time that another group was taken off a node for its sake, since it was last ordered online.
+	MadeWay []*MadeWay `protobuf:"bytes,36,rep,name=made_way,json=madeWay,proto3" json:"made_way,omitempty"`
 	// The node to which it is to move while it runs, until that is decided either way.
 	MigratesTo string `protobuf:"bytes,80,opt,name=migrates_to,json=migratesTo,proto3" json:"migrates_to,omitempty"`
 	// Why its last migration has failed; empty: it has not.
@@ -3848,6 +3850,13 @@ func (x *Instance) GetEvacuation() uint64 {
 	return 0
 }
 
+func (x *Instance) GetMadeWay() []*MadeWay {
+	if x != nil {
+		return x.MadeWay
+	}
+	return nil
+}
+
 func (x *Instance) GetMigratesTo() string {
 	if x != nil {
 		return x.MigratesTo
@@ -3918,6 +3927,59 @@ func (x *Instance) GetDemotedMs() int64 {
 	return 0
 }
 
+// MadeWay says that a group was taken off a node for the sake of another one.
+type MadeWay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MadeWay) Reset() {
+	*x = MadeWay{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MadeWay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MadeWay) ProtoMessage() {}
+
+func (x *MadeWay) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MadeWay.ProtoReflect.Descriptor instead.
+func (*MadeWay) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *MadeWay) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *MadeWay) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 // Lead is what the cluster remembers of a leader. It outlives the leader's node, and a stop of the whole cluster.
 type Lead struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3954,7 +4016,7 @@ type Lead struct {
 
 func (x *Lead) Reset() {
 	*x = Lead{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +4028,7 @@ func (x *Lead) String() string {
 func (*Lead) ProtoMessage() {}
 
 func (x *Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +4041,7 @@ func (x *Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lead.ProtoReflect.Descriptor instead.
 func (*Lead) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Lead) GetNode() string {
@@ -4102,7 +4164,7 @@ type CatchUp struct {
 
 func (x *CatchUp) Reset() {
 	*x = CatchUp{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4176,7 @@ func (x *CatchUp) String() string {
 func (*CatchUp) ProtoMessage() {}
 
 func (x *CatchUp) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4189,7 @@ func (x *CatchUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUp.ProtoReflect.Descriptor instead.
 func (*CatchUp) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatchUp) GetNode() string {
@@ -4206,7 +4268,7 @@ type GroupOnNode struct {
 
 func (x *GroupOnNode) Reset() {
 	*x = GroupOnNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4280,7 @@ func (x *GroupOnNode) String() string {
 func (*GroupOnNode) ProtoMessage() {}
 
 func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4293,7 @@ func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNode.ProtoReflect.Descriptor instead.
 func (*GroupOnNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GroupOnNode) GetWant() messages.Want {
@@ -4430,7 +4492,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4442,7 +4504,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4455,7 +4517,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Command) GetFormat() uint32 {
@@ -5459,7 +5521,7 @@ type CancelOperation struct {
 
 func (x *CancelOperation) Reset() {
 	*x = CancelOperation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5471,7 +5533,7 @@ func (x *CancelOperation) String() string {
 func (*CancelOperation) ProtoMessage() {}
 
 func (x *CancelOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5484,7 +5546,7 @@ func (x *CancelOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelOperation.ProtoReflect.Descriptor instead.
 func (*CancelOperation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CancelOperation) GetId() uint64 {
@@ -5505,7 +5567,7 @@ type Steady struct {
 
 func (x *Steady) Reset() {
 	*x = Steady{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5517,7 +5579,7 @@ func (x *Steady) String() string {
 func (*Steady) ProtoMessage() {}
 
 func (x *Steady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5530,7 +5592,7 @@ func (x *Steady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Steady.ProtoReflect.Descriptor instead.
 func (*Steady) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Steady) GetNode() string {
@@ -5559,7 +5621,7 @@ type EndJoin struct {
 
 func (x *EndJoin) Reset() {
 	*x = EndJoin{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5571,7 +5633,7 @@ func (x *EndJoin) String() string {
 func (*EndJoin) ProtoMessage() {}
 
 func (x *EndJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5584,7 +5646,7 @@ func (x *EndJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJoin.ProtoReflect.Descriptor instead.
 func (*EndJoin) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EndJoin) GetNode() string {
@@ -5614,7 +5676,7 @@ type WantPoints struct {
 
 func (x *WantPoints) Reset() {
 	*x = WantPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +5688,7 @@ func (x *WantPoints) String() string {
 func (*WantPoints) ProtoMessage() {}
 
 func (x *WantPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +5701,7 @@ func (x *WantPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantPoints.ProtoReflect.Descriptor instead.
 func (*WantPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WantPoints) GetBaseRaftId() uint64 {
@@ -5671,7 +5733,7 @@ type SetPointPaths struct {
 
 func (x *SetPointPaths) Reset() {
 	*x = SetPointPaths{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5745,7 @@ func (x *SetPointPaths) String() string {
 func (*SetPointPaths) ProtoMessage() {}
 
 func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5758,7 @@ func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPaths.ProtoReflect.Descriptor instead.
 func (*SetPointPaths) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetPointPaths) GetWitnessRaftId() uint64 {
@@ -5740,7 +5802,7 @@ type SetPoints struct {
 
 func (x *SetPoints) Reset() {
 	*x = SetPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5752,7 +5814,7 @@ func (x *SetPoints) String() string {
 func (*SetPoints) ProtoMessage() {}
 
 func (x *SetPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5765,7 +5827,7 @@ func (x *SetPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPoints.ProtoReflect.Descriptor instead.
 func (*SetPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetPoints) GetBaseEpoch() uint64 {
@@ -5793,7 +5855,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5805,7 +5867,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5818,7 +5880,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Configure) GetBaseRevision() uint64 {
@@ -5851,7 +5913,7 @@ type GuardStarted struct {
 
 func (x *GuardStarted) Reset() {
 	*x = GuardStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +5925,7 @@ func (x *GuardStarted) String() string {
 func (*GuardStarted) ProtoMessage() {}
 
 func (x *GuardStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +5938,7 @@ func (x *GuardStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardStarted.ProtoReflect.Descriptor instead.
 func (*GuardStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GuardStarted) GetNode() string {
@@ -5940,7 +6002,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6014,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6027,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Statement) GetVoter() string {
@@ -6059,7 +6121,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6071,7 +6133,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6084,7 +6146,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Evict) GetBaseEpoch() uint64 {
@@ -6129,7 +6191,7 @@ type Evictee struct {
 
 func (x *Evictee) Reset() {
 	*x = Evictee{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6141,7 +6203,7 @@ func (x *Evictee) String() string {
 func (*Evictee) ProtoMessage() {}
 
 func (x *Evictee) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6154,7 +6216,7 @@ func (x *Evictee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evictee.ProtoReflect.Descriptor instead.
 func (*Evictee) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Evictee) GetNode() string {
@@ -6189,7 +6251,7 @@ type Stays struct {
 
 func (x *Stays) Reset() {
 	*x = Stays{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6201,7 +6263,7 @@ func (x *Stays) String() string {
 func (*Stays) ProtoMessage() {}
 
 func (x *Stays) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6214,7 +6276,7 @@ func (x *Stays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stays.ProtoReflect.Descriptor instead.
 func (*Stays) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Stays) GetNode() string {
@@ -6245,7 +6307,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6257,7 +6319,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6270,7 +6332,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Leave) GetBaseEpoch() uint64 {
@@ -6313,7 +6375,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6387,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6400,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Join) GetNode() string {
@@ -6395,7 +6457,7 @@ type Promote struct {
 
 func (x *Promote) Reset() {
 	*x = Promote{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6469,7 @@ func (x *Promote) String() string {
 func (*Promote) ProtoMessage() {}
 
 func (x *Promote) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6482,7 @@ func (x *Promote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Promote.ProtoReflect.Descriptor instead.
 func (*Promote) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Promote) GetBaseEpoch() uint64 {
@@ -6456,7 +6518,7 @@ type Proven struct {
 
 func (x *Proven) Reset() {
 	*x = Proven{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6468,7 +6530,7 @@ func (x *Proven) String() string {
 func (*Proven) ProtoMessage() {}
 
 func (x *Proven) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6481,7 +6543,7 @@ func (x *Proven) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proven.ProtoReflect.Descriptor instead.
 func (*Proven) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Proven) GetNode() string {
@@ -6517,7 +6579,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6529,7 +6591,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6542,7 +6604,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Report) GetNode() string {
@@ -6580,7 +6642,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6592,7 +6654,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6605,7 +6667,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GroupReport) GetGroup() string {
@@ -6660,7 +6722,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6672,7 +6734,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6685,7 +6747,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Plan) GetBasePlanRevision() uint64 {
@@ -6805,7 +6867,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6817,7 +6879,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6830,7 +6892,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LoadChange) GetNode() string {
@@ -6871,7 +6933,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6883,7 +6945,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6896,7 +6958,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Order) GetGroup() string {
@@ -6962,7 +7024,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +7036,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6987,7 +7049,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Migration) GetPeer() string {
@@ -7052,7 +7114,7 @@ type GroupChange struct {
 
 func (x *GroupChange) Reset() {
 	*x = GroupChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7064,7 +7126,7 @@ func (x *GroupChange) String() string {
 func (*GroupChange) ProtoMessage() {}
 
 func (x *GroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7077,7 +7139,7 @@ func (x *GroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
 func (*GroupChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GroupChange) GetGroup() string {
@@ -7136,7 +7198,7 @@ type PlaceChange struct {
 
 func (x *PlaceChange) Reset() {
 	*x = PlaceChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7148,7 +7210,7 @@ func (x *PlaceChange) String() string {
 func (*PlaceChange) ProtoMessage() {}
 
 func (x *PlaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7161,7 +7223,7 @@ func (x *PlaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceChange.ProtoReflect.Descriptor instead.
 func (*PlaceChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PlaceChange) GetGroup() string {
@@ -7206,7 +7268,7 @@ type GroupFlags struct {
 
 func (x *GroupFlags) Reset() {
 	*x = GroupFlags{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7218,7 +7280,7 @@ func (x *GroupFlags) String() string {
 func (*GroupFlags) ProtoMessage() {}
 
 func (x *GroupFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7231,7 +7293,7 @@ func (x *GroupFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFlags.ProtoReflect.Descriptor instead.
 func (*GroupFlags) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GroupFlags) GetGroup() string {
@@ -7269,7 +7331,7 @@ type OperationChange struct {
 
 func (x *OperationChange) Reset() {
 	*x = OperationChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7281,7 +7343,7 @@ func (x *OperationChange) String() string {
 func (*OperationChange) ProtoMessage() {}
 
 func (x *OperationChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +7356,7 @@ func (x *OperationChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChange.ProtoReflect.Descriptor instead.
 func (*OperationChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OperationChange) GetId() uint64 {
@@ -7335,7 +7397,7 @@ type Operate struct {
 
 func (x *Operate) Reset() {
 	*x = Operate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7347,7 +7409,7 @@ func (x *Operate) String() string {
 func (*Operate) ProtoMessage() {}
 
 func (x *Operate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7360,7 +7422,7 @@ func (x *Operate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operate.ProtoReflect.Descriptor instead.
 func (*Operate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Operate) GetOperation() *messages.Operation {
@@ -7388,7 +7450,7 @@ type SetFrozen struct {
 
 func (x *SetFrozen) Reset() {
 	*x = SetFrozen{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7400,7 +7462,7 @@ func (x *SetFrozen) String() string {
 func (*SetFrozen) ProtoMessage() {}
 
 func (x *SetFrozen) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7413,7 +7475,7 @@ func (x *SetFrozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFrozen.ProtoReflect.Descriptor instead.
 func (*SetFrozen) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetFrozen) GetGroup() string {
@@ -7473,7 +7535,7 @@ type TriggerDone struct {
 
 func (x *TriggerDone) Reset() {
 	*x = TriggerDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7485,7 +7547,7 @@ func (x *TriggerDone) String() string {
 func (*TriggerDone) ProtoMessage() {}
 
 func (x *TriggerDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7498,7 +7560,7 @@ func (x *TriggerDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerDone.ProtoReflect.Descriptor instead.
 func (*TriggerDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *TriggerDone) GetNumber() uint64 {
@@ -7547,7 +7609,7 @@ type Notified struct {
 
 func (x *Notified) Reset() {
 	*x = Notified{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7559,7 +7621,7 @@ func (x *Notified) String() string {
 func (*Notified) ProtoMessage() {}
 
 func (x *Notified) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7572,7 +7634,7 @@ func (x *Notified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notified.ProtoReflect.Descriptor instead.
 func (*Notified) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Notified) GetNotifier() string {
@@ -7602,7 +7664,7 @@ type SetSignal struct {
 
 func (x *SetSignal) Reset() {
 	*x = SetSignal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7614,7 +7676,7 @@ func (x *SetSignal) String() string {
 func (*SetSignal) ProtoMessage() {}
 
 func (x *SetSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7627,7 +7689,7 @@ func (x *SetSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignal.ProtoReflect.Descriptor instead.
 func (*SetSignal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetSignal) GetName() string {
@@ -7666,7 +7728,7 @@ type WriteDiskGroup struct {
 
 func (x *WriteDiskGroup) Reset() {
 	*x = WriteDiskGroup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7678,7 +7740,7 @@ func (x *WriteDiskGroup) String() string {
 func (*WriteDiskGroup) ProtoMessage() {}
 
 func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7691,7 +7753,7 @@ func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteDiskGroup.ProtoReflect.Descriptor instead.
 func (*WriteDiskGroup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WriteDiskGroup) GetGroup() string {
@@ -7735,7 +7797,7 @@ type SetLoad struct {
 
 func (x *SetLoad) Reset() {
 	*x = SetLoad{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7747,7 +7809,7 @@ func (x *SetLoad) String() string {
 func (*SetLoad) ProtoMessage() {}
 
 func (x *SetLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7760,7 +7822,7 @@ func (x *SetLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoad.ProtoReflect.Descriptor instead.
 func (*SetLoad) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetLoad) GetNode() string {
@@ -7800,7 +7862,7 @@ type Enable struct {
 
 func (x *Enable) Reset() {
 	*x = Enable{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7812,7 +7874,7 @@ func (x *Enable) String() string {
 func (*Enable) ProtoMessage() {}
 
 func (x *Enable) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7825,7 +7887,7 @@ func (x *Enable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enable.ProtoReflect.Descriptor instead.
 func (*Enable) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Enable) GetGroup() string {
@@ -7868,7 +7930,7 @@ type SetSwitching struct {
 
 func (x *SetSwitching) Reset() {
 	*x = SetSwitching{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7880,7 +7942,7 @@ func (x *SetSwitching) String() string {
 func (*SetSwitching) ProtoMessage() {}
 
 func (x *SetSwitching) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7893,7 +7955,7 @@ func (x *SetSwitching) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitching.ProtoReflect.Descriptor instead.
 func (*SetSwitching) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetSwitching) GetGroup() string {
@@ -7925,7 +7987,7 @@ type ClearAdminWait struct {
 
 func (x *ClearAdminWait) Reset() {
 	*x = ClearAdminWait{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7937,7 +7999,7 @@ func (x *ClearAdminWait) String() string {
 func (*ClearAdminWait) ProtoMessage() {}
 
 func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7950,7 +8012,7 @@ func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWait.ProtoReflect.Descriptor instead.
 func (*ClearAdminWait) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ClearAdminWait) GetGroup() string {
@@ -7993,7 +8055,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8005,7 +8067,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8018,7 +8080,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SetMaintenance) GetGroup() string {
@@ -8049,7 +8111,7 @@ type OperationDone struct {
 
 func (x *OperationDone) Reset() {
 	*x = OperationDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8061,7 +8123,7 @@ func (x *OperationDone) String() string {
 func (*OperationDone) ProtoMessage() {}
 
 func (x *OperationDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8074,7 +8136,7 @@ func (x *OperationDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDone.ProtoReflect.Descriptor instead.
 func (*OperationDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *OperationDone) GetId() uint64 {
@@ -8126,7 +8188,7 @@ type Clear struct {
 
 func (x *Clear) Reset() {
 	*x = Clear{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8138,7 +8200,7 @@ func (x *Clear) String() string {
 func (*Clear) ProtoMessage() {}
 
 func (x *Clear) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8151,7 +8213,7 @@ func (x *Clear) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clear.ProtoReflect.Descriptor instead.
 func (*Clear) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Clear) GetGroup() string {
@@ -8191,7 +8253,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8203,7 +8265,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8216,7 +8278,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Flush) GetGroup() string {
@@ -8259,7 +8321,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8271,7 +8333,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8284,7 +8346,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Probe) GetGroup() string {
@@ -8320,7 +8382,7 @@ type AnnounceSilence struct {
 
 func (x *AnnounceSilence) Reset() {
 	*x = AnnounceSilence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8332,7 +8394,7 @@ func (x *AnnounceSilence) String() string {
 func (*AnnounceSilence) ProtoMessage() {}
 
 func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8345,7 +8407,7 @@ func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceSilence.ProtoReflect.Descriptor instead.
 func (*AnnounceSilence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AnnounceSilence) GetNode() string {
@@ -8380,7 +8442,7 @@ type SilenceOver struct {
 
 func (x *SilenceOver) Reset() {
 	*x = SilenceOver{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8392,7 +8454,7 @@ func (x *SilenceOver) String() string {
 func (*SilenceOver) ProtoMessage() {}
 
 func (x *SilenceOver) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8405,7 +8467,7 @@ func (x *SilenceOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceOver.ProtoReflect.Descriptor instead.
 func (*SilenceOver) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SilenceOver) GetNode() string {
@@ -8433,7 +8495,7 @@ type TimersSettled struct {
 
 func (x *TimersSettled) Reset() {
 	*x = TimersSettled{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8445,7 +8507,7 @@ func (x *TimersSettled) String() string {
 func (*TimersSettled) ProtoMessage() {}
 
 func (x *TimersSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8458,7 +8520,7 @@ func (x *TimersSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimersSettled.ProtoReflect.Descriptor instead.
 func (*TimersSettled) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TimersSettled) GetConfigRevision() uint64 {
@@ -8487,7 +8549,7 @@ type SetPace struct {
 
 func (x *SetPace) Reset() {
 	*x = SetPace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8561,7 @@ func (x *SetPace) String() string {
 func (*SetPace) ProtoMessage() {}
 
 func (x *SetPace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8512,7 +8574,7 @@ func (x *SetPace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPace.ProtoReflect.Descriptor instead.
 func (*SetPace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetPace) GetNode() string {
@@ -8547,7 +8609,7 @@ type Shorten struct {
 
 func (x *Shorten) Reset() {
 	*x = Shorten{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8559,7 +8621,7 @@ func (x *Shorten) String() string {
 func (*Shorten) ProtoMessage() {}
 
 func (x *Shorten) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8572,7 +8634,7 @@ func (x *Shorten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shorten.ProtoReflect.Descriptor instead.
 func (*Shorten) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Shorten) GetTimersRevision() uint64 {
@@ -8602,7 +8664,7 @@ type ClusterStarted struct {
 
 func (x *ClusterStarted) Reset() {
 	*x = ClusterStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8614,7 +8676,7 @@ func (x *ClusterStarted) String() string {
 func (*ClusterStarted) ProtoMessage() {}
 
 func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8627,7 +8689,7 @@ func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStarted.ProtoReflect.Descriptor instead.
 func (*ClusterStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClusterStarted) GetNode() string {
@@ -8661,7 +8723,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8673,7 +8735,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8686,7 +8748,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Note) GetEvents() []*messages.Event {
@@ -8715,7 +8777,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8727,7 +8789,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8740,7 +8802,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Audit) GetWho() string {
@@ -8788,7 +8850,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8800,7 +8862,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8813,7 +8875,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Invite) GetInvitation() *Invitation {
@@ -8835,7 +8897,7 @@ type Enroll struct {
 
 func (x *Enroll) Reset() {
 	*x = Enroll{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8847,7 +8909,7 @@ func (x *Enroll) String() string {
 func (*Enroll) ProtoMessage() {}
 
 func (x *Enroll) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8860,7 +8922,7 @@ func (x *Enroll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enroll.ProtoReflect.Descriptor instead.
 func (*Enroll) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Enroll) GetId() string {
@@ -8887,7 +8949,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8899,7 +8961,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8912,7 +8974,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Withdraw) GetId() string {
@@ -8935,7 +8997,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8947,7 +9009,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8960,7 +9022,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RemoveNode) GetNode() string {
@@ -8987,7 +9049,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8999,7 +9061,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9012,7 +9074,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SetUser) GetUser() *messages.User {
@@ -9032,7 +9094,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9044,7 +9106,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9057,7 +9119,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -9078,7 +9140,7 @@ type Stand struct {
 
 func (x *Stand) Reset() {
 	*x = Stand{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9090,7 +9152,7 @@ func (x *Stand) String() string {
 func (*Stand) ProtoMessage() {}
 
 func (x *Stand) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9103,7 +9165,7 @@ func (x *Stand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stand.ProtoReflect.Descriptor instead.
 func (*Stand) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Stand) GetNode() string {
@@ -9134,7 +9196,7 @@ type Rotate struct {
 
 func (x *Rotate) Reset() {
 	*x = Rotate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9146,7 +9208,7 @@ func (x *Rotate) String() string {
 func (*Rotate) ProtoMessage() {}
 
 func (x *Rotate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9159,7 +9221,7 @@ func (x *Rotate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotate.ProtoReflect.Descriptor instead.
 func (*Rotate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Rotate) GetWhat() Rotate_What {
@@ -9193,7 +9255,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9205,7 +9267,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9218,7 +9280,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Destroy) GetName() string {
@@ -9242,7 +9304,7 @@ type FenceStarted struct {
 
 func (x *FenceStarted) Reset() {
 	*x = FenceStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9254,7 +9316,7 @@ func (x *FenceStarted) String() string {
 func (*FenceStarted) ProtoMessage() {}
 
 func (x *FenceStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9267,7 +9329,7 @@ func (x *FenceStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceStarted.ProtoReflect.Descriptor instead.
 func (*FenceStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *FenceStarted) GetNode() string {
@@ -9314,7 +9376,7 @@ type FenceDone struct {
 
 func (x *FenceDone) Reset() {
 	*x = FenceDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9326,7 +9388,7 @@ func (x *FenceDone) String() string {
 func (*FenceDone) ProtoMessage() {}
 
 func (x *FenceDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9339,7 +9401,7 @@ func (x *FenceDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDone.ProtoReflect.Descriptor instead.
 func (*FenceDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *FenceDone) GetNumber() uint64 {
@@ -9390,7 +9452,7 @@ type Unfence struct {
 
 func (x *Unfence) Reset() {
 	*x = Unfence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +9464,7 @@ func (x *Unfence) String() string {
 func (*Unfence) ProtoMessage() {}
 
 func (x *Unfence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +9477,7 @@ func (x *Unfence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfence.ProtoReflect.Descriptor instead.
 func (*Unfence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{97}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Unfence) GetNode() string {
@@ -9452,7 +9514,7 @@ type ConfirmDown struct {
 
 func (x *ConfirmDown) Reset() {
 	*x = ConfirmDown{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9464,7 +9526,7 @@ func (x *ConfirmDown) String() string {
 func (*ConfirmDown) ProtoMessage() {}
 
 func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9477,7 +9539,7 @@ func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmDown.ProtoReflect.Descriptor instead.
 func (*ConfirmDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{98}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ConfirmDown) GetNode() string {
@@ -9513,7 +9575,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9525,7 +9587,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9538,7 +9600,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{99}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Backup) GetState() []byte {
@@ -9569,7 +9631,7 @@ type SealedAuthority struct {
 
 func (x *SealedAuthority) Reset() {
 	*x = SealedAuthority{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[100]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9581,7 +9643,7 @@ func (x *SealedAuthority) String() string {
 func (*SealedAuthority) ProtoMessage() {}
 
 func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[100]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9594,7 +9656,7 @@ func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedAuthority.ProtoReflect.Descriptor instead.
 func (*SealedAuthority) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{100}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SealedAuthority) GetSalt() []byte {
@@ -9631,7 +9693,7 @@ type Certify struct {
 
 func (x *Certify) Reset() {
 	*x = Certify{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[101]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9643,7 +9705,7 @@ func (x *Certify) String() string {
 func (*Certify) ProtoMessage() {}
 
 func (x *Certify) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[101]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9656,7 +9718,7 @@ func (x *Certify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certify.ProtoReflect.Descriptor instead.
 func (*Certify) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{101}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Certify) GetNode() string {
@@ -9691,7 +9753,7 @@ type NoteUserCertificate struct {
 
 func (x *NoteUserCertificate) Reset() {
 	*x = NoteUserCertificate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[102]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9703,7 +9765,7 @@ func (x *NoteUserCertificate) String() string {
 func (*NoteUserCertificate) ProtoMessage() {}
 
 func (x *NoteUserCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[102]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9716,7 +9778,7 @@ func (x *NoteUserCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteUserCertificate.ProtoReflect.Descriptor instead.
 func (*NoteUserCertificate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{102}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *NoteUserCertificate) GetUser() string {
@@ -9745,7 +9807,7 @@ type AnnounceConditions struct {
 
 func (x *AnnounceConditions) Reset() {
 	*x = AnnounceConditions{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[103]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9757,7 +9819,7 @@ func (x *AnnounceConditions) String() string {
 func (*AnnounceConditions) ProtoMessage() {}
 
 func (x *AnnounceConditions) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[103]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9770,7 +9832,7 @@ func (x *AnnounceConditions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceConditions.ProtoReflect.Descriptor instead.
 func (*AnnounceConditions) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{103}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *AnnounceConditions) GetBegun() map[string]*messages.Event {
@@ -9799,7 +9861,7 @@ type AcknowledgeConditions struct {
 
 func (x *AcknowledgeConditions) Reset() {
 	*x = AcknowledgeConditions{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[104]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9811,7 +9873,7 @@ func (x *AcknowledgeConditions) String() string {
 func (*AcknowledgeConditions) ProtoMessage() {}
 
 func (x *AcknowledgeConditions) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[104]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9824,7 +9886,7 @@ func (x *AcknowledgeConditions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeConditions.ProtoReflect.Descriptor instead.
 func (*AcknowledgeConditions) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{104}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AcknowledgeConditions) GetIds() []string {
@@ -10243,7 +10305,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.state.v1.InstanceR\x05value:\x028\x01\x1a;\n" +
 	"\rDisabledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xbe\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x02\x10\x0e\"\xf5\v\n" +
 	"\bInstance\x12\x14\n" +
 	"\x05tried\x18\x02 \x03(\tR\x05tried\x12\x1f\n" +
 	"\vlast_online\x18\x03 \x01(\tR\n" +
@@ -10289,7 +10351,8 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\tvetoed_ms\x18\" \x01(\x03R\bvetoedMs\x12\x1e\n" +
 	"\n" +
 	"evacuation\x18# \x01(\x04R\n" +
-	"evacuation\x12\x1f\n" +
+	"evacuation\x125\n" +
+	"\bmade_way\x18$ \x03(\v2\x1a.holdfast.state.v1.MadeWayR\amadeWay\x12\x1f\n" +
 	"\vmigrates_to\x18P \x01(\tR\n" +
 	"migratesTo\x12\x16\n" +
 	"\x06stayed\x18Q \x01(\tR\x06stayed\x12%\n" +
@@ -10306,7 +10369,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"demoted_ms\x18. \x01(\x03R\tdemotedMs\x1a9\n" +
 	"\vVetoesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe3\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
+	"\aMadeWay\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\xe3\x03\n" +
 	"\x04Lead\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1e\n" +
 	"\n" +
@@ -10828,7 +10894,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 149)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 150)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),                      // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),                          // 1: holdfast.state.v1.NodePhase
@@ -10870,212 +10936,213 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(*Silence)(nil),                         // 37: holdfast.state.v1.Silence
 	(*GroupStatus)(nil),                     // 38: holdfast.state.v1.GroupStatus
 	(*Instance)(nil),                        // 39: holdfast.state.v1.Instance
-	(*Lead)(nil),                            // 40: holdfast.state.v1.Lead
-	(*CatchUp)(nil),                         // 41: holdfast.state.v1.CatchUp
-	(*GroupOnNode)(nil),                     // 42: holdfast.state.v1.GroupOnNode
-	(*Command)(nil),                         // 43: holdfast.state.v1.Command
-	(*CancelOperation)(nil),                 // 44: holdfast.state.v1.CancelOperation
-	(*Steady)(nil),                          // 45: holdfast.state.v1.Steady
-	(*EndJoin)(nil),                         // 46: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),                      // 47: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),                   // 48: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),                       // 49: holdfast.state.v1.SetPoints
-	(*Configure)(nil),                       // 50: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),                    // 51: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),                       // 52: holdfast.state.v1.Statement
-	(*Evict)(nil),                           // 53: holdfast.state.v1.Evict
-	(*Evictee)(nil),                         // 54: holdfast.state.v1.Evictee
-	(*Stays)(nil),                           // 55: holdfast.state.v1.Stays
-	(*Leave)(nil),                           // 56: holdfast.state.v1.Leave
-	(*Join)(nil),                            // 57: holdfast.state.v1.Join
-	(*Promote)(nil),                         // 58: holdfast.state.v1.Promote
-	(*Proven)(nil),                          // 59: holdfast.state.v1.Proven
-	(*Report)(nil),                          // 60: holdfast.state.v1.Report
-	(*GroupReport)(nil),                     // 61: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                            // 62: holdfast.state.v1.Plan
-	(*LoadChange)(nil),                      // 63: holdfast.state.v1.LoadChange
-	(*Order)(nil),                           // 64: holdfast.state.v1.Order
-	(*Migration)(nil),                       // 65: holdfast.state.v1.Migration
-	(*GroupChange)(nil),                     // 66: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),                     // 67: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),                      // 68: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),                 // 69: holdfast.state.v1.OperationChange
-	(*Operate)(nil),                         // 70: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),                       // 71: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),                     // 72: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),                        // 73: holdfast.state.v1.Notified
-	(*SetSignal)(nil),                       // 74: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),                  // 75: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),                         // 76: holdfast.state.v1.SetLoad
-	(*Enable)(nil),                          // 77: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),                    // 78: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),                  // 79: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),                  // 80: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),                   // 81: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                           // 82: holdfast.state.v1.Clear
-	(*Flush)(nil),                           // 83: holdfast.state.v1.Flush
-	(*Probe)(nil),                           // 84: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),                 // 85: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),                     // 86: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),                   // 87: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),                         // 88: holdfast.state.v1.SetPace
-	(*Shorten)(nil),                         // 89: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),                  // 90: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                            // 91: holdfast.state.v1.Note
-	(*Audit)(nil),                           // 92: holdfast.state.v1.Audit
-	(*Invite)(nil),                          // 93: holdfast.state.v1.Invite
-	(*Enroll)(nil),                          // 94: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),                        // 95: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),                      // 96: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),                         // 97: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),                      // 98: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                           // 99: holdfast.state.v1.Stand
-	(*Rotate)(nil),                          // 100: holdfast.state.v1.Rotate
-	(*Destroy)(nil),                         // 101: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),                    // 102: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),                       // 103: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),                         // 104: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),                     // 105: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),                          // 106: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),                 // 107: holdfast.state.v1.SealedAuthority
-	(*Certify)(nil),                         // 108: holdfast.state.v1.Certify
-	(*NoteUserCertificate)(nil),             // 109: holdfast.state.v1.NoteUserCertificate
-	(*AnnounceConditions)(nil),              // 110: holdfast.state.v1.AnnounceConditions
-	(*AcknowledgeConditions)(nil),           // 111: holdfast.state.v1.AcknowledgeConditions
-	nil,                                     // 112: holdfast.state.v1.State.NodesEntry
-	nil,                                     // 113: holdfast.state.v1.State.TypesEntry
-	nil,                                     // 114: holdfast.state.v1.State.GroupsEntry
-	nil,                                     // 115: holdfast.state.v1.State.LearnersEntry
-	nil,                                     // 116: holdfast.state.v1.State.NodeStatusEntry
-	nil,                                     // 117: holdfast.state.v1.State.GroupStatusEntry
-	nil,                                     // 118: holdfast.state.v1.State.RequestsEntry
-	nil,                                     // 119: holdfast.state.v1.State.CertificatesEntry
-	nil,                                     // 120: holdfast.state.v1.State.InvitationsEntry
-	nil,                                     // 121: holdfast.state.v1.State.UsersEntry
-	nil,                                     // 122: holdfast.state.v1.State.StandingsEntry
-	nil,                                     // 123: holdfast.state.v1.State.NotifiedEntry
-	nil,                                     // 124: holdfast.state.v1.State.SignalsEntry
-	nil,                                     // 125: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                                     // 126: holdfast.state.v1.State.PasswordsEntry
-	nil,                                     // 127: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                                     // 128: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                                     // 129: holdfast.state.v1.State.ClonesEntry
-	nil,                                     // 130: holdfast.state.v1.State.MountedEntry
-	nil,                                     // 131: holdfast.state.v1.State.CertifiedEntry
-	nil,                                     // 132: holdfast.state.v1.State.UserCertificatesEntry
-	nil,                                     // 133: holdfast.state.v1.State.AnnouncedEntry
-	nil,                                     // 134: holdfast.state.v1.State.AcknowledgedEntry
-	nil,                                     // 135: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                                     // 136: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                                     // 137: holdfast.state.v1.Clone.CopiesEntry
-	nil,                                     // 138: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                                     // 139: holdfast.state.v1.Signal.NodesEntry
-	nil,                                     // 140: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                                     // 141: holdfast.state.v1.Witness.TroublesEntry
-	nil,                                     // 142: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                                     // 143: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                                     // 144: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                                     // 145: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                                     // 146: holdfast.state.v1.Instance.VetoesEntry
-	nil,                                     // 147: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                                     // 148: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                                     // 149: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                                     // 150: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                                     // 151: holdfast.state.v1.Plan.ResetsEntry
-	nil,                                     // 152: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                                     // 153: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                                     // 154: holdfast.state.v1.SetLoad.LoadEntry
-	nil,                                     // 155: holdfast.state.v1.AnnounceConditions.BegunEntry
-	(*messages.Cluster)(nil),                // 156: holdfast.v1.Cluster
-	(*messages.Operation)(nil),              // 157: holdfast.v1.Operation
-	(*messages.Event)(nil),                  // 158: holdfast.v1.Event
-	(*messages.Decision)(nil),               // 159: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),             // 160: google.protobuf.Duration
-	(*messages.FenceOperation)(nil),         // 161: holdfast.v1.FenceOperation
-	(*messages.Lockspaces)(nil),             // 162: holdfast.v1.Lockspaces
-	(*Sites)(nil),                           // 163: holdfast.state.v1.Sites
-	(*messages.RunRecord)(nil),              // 164: holdfast.v1.RunRecord
-	(messages.SignalState)(0),               // 165: holdfast.v1.SignalState
-	(*messages.CoordinationPoint)(nil),      // 166: holdfast.v1.CoordinationPoint
-	(*messages.Node)(nil),                   // 167: holdfast.v1.Node
-	(messages.Replication)(0),               // 168: holdfast.v1.Replication
-	(*messages.Follower)(nil),               // 169: holdfast.v1.Follower
-	(messages.Want)(0),                      // 170: holdfast.v1.Want
-	(*messages.ChangeMountedFSRequest)(nil), // 171: holdfast.v1.ChangeMountedFSRequest
-	(*messages.ChangeLockspaceRequest)(nil), // 172: holdfast.v1.ChangeLockspaceRequest
-	(*ChangeSites)(nil),                     // 173: holdfast.state.v1.ChangeSites
-	(*messages.Configuration)(nil),          // 174: holdfast.v1.Configuration
-	(messages.OperationState)(0),            // 175: holdfast.v1.OperationState
-	(*messages.User)(nil),                   // 176: holdfast.v1.User
-	(messages.FenceResult)(0),               // 177: holdfast.v1.FenceResult
-	(*messages.Acknowledgement)(nil),        // 178: holdfast.v1.Acknowledgement
-	(*messages.ResourceType)(nil),           // 179: holdfast.v1.ResourceType
-	(*messages.Group)(nil),                  // 180: holdfast.v1.Group
-	(*messages.MountedFS)(nil),              // 181: holdfast.v1.MountedFS
-	(*messages.ResourceStatus)(nil),         // 182: holdfast.v1.ResourceStatus
+	(*MadeWay)(nil),                         // 40: holdfast.state.v1.MadeWay
+	(*Lead)(nil),                            // 41: holdfast.state.v1.Lead
+	(*CatchUp)(nil),                         // 42: holdfast.state.v1.CatchUp
+	(*GroupOnNode)(nil),                     // 43: holdfast.state.v1.GroupOnNode
+	(*Command)(nil),                         // 44: holdfast.state.v1.Command
+	(*CancelOperation)(nil),                 // 45: holdfast.state.v1.CancelOperation
+	(*Steady)(nil),                          // 46: holdfast.state.v1.Steady
+	(*EndJoin)(nil),                         // 47: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),                      // 48: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),                   // 49: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),                       // 50: holdfast.state.v1.SetPoints
+	(*Configure)(nil),                       // 51: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),                    // 52: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),                       // 53: holdfast.state.v1.Statement
+	(*Evict)(nil),                           // 54: holdfast.state.v1.Evict
+	(*Evictee)(nil),                         // 55: holdfast.state.v1.Evictee
+	(*Stays)(nil),                           // 56: holdfast.state.v1.Stays
+	(*Leave)(nil),                           // 57: holdfast.state.v1.Leave
+	(*Join)(nil),                            // 58: holdfast.state.v1.Join
+	(*Promote)(nil),                         // 59: holdfast.state.v1.Promote
+	(*Proven)(nil),                          // 60: holdfast.state.v1.Proven
+	(*Report)(nil),                          // 61: holdfast.state.v1.Report
+	(*GroupReport)(nil),                     // 62: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                            // 63: holdfast.state.v1.Plan
+	(*LoadChange)(nil),                      // 64: holdfast.state.v1.LoadChange
+	(*Order)(nil),                           // 65: holdfast.state.v1.Order
+	(*Migration)(nil),                       // 66: holdfast.state.v1.Migration
+	(*GroupChange)(nil),                     // 67: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),                     // 68: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),                      // 69: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),                 // 70: holdfast.state.v1.OperationChange
+	(*Operate)(nil),                         // 71: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),                       // 72: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),                     // 73: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),                        // 74: holdfast.state.v1.Notified
+	(*SetSignal)(nil),                       // 75: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),                  // 76: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),                         // 77: holdfast.state.v1.SetLoad
+	(*Enable)(nil),                          // 78: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),                    // 79: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),                  // 80: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),                  // 81: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),                   // 82: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                           // 83: holdfast.state.v1.Clear
+	(*Flush)(nil),                           // 84: holdfast.state.v1.Flush
+	(*Probe)(nil),                           // 85: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),                 // 86: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),                     // 87: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),                   // 88: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),                         // 89: holdfast.state.v1.SetPace
+	(*Shorten)(nil),                         // 90: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),                  // 91: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                            // 92: holdfast.state.v1.Note
+	(*Audit)(nil),                           // 93: holdfast.state.v1.Audit
+	(*Invite)(nil),                          // 94: holdfast.state.v1.Invite
+	(*Enroll)(nil),                          // 95: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),                        // 96: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),                      // 97: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),                         // 98: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),                      // 99: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                           // 100: holdfast.state.v1.Stand
+	(*Rotate)(nil),                          // 101: holdfast.state.v1.Rotate
+	(*Destroy)(nil),                         // 102: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),                    // 103: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),                       // 104: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),                         // 105: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),                     // 106: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),                          // 107: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),                 // 108: holdfast.state.v1.SealedAuthority
+	(*Certify)(nil),                         // 109: holdfast.state.v1.Certify
+	(*NoteUserCertificate)(nil),             // 110: holdfast.state.v1.NoteUserCertificate
+	(*AnnounceConditions)(nil),              // 111: holdfast.state.v1.AnnounceConditions
+	(*AcknowledgeConditions)(nil),           // 112: holdfast.state.v1.AcknowledgeConditions
+	nil,                                     // 113: holdfast.state.v1.State.NodesEntry
+	nil,                                     // 114: holdfast.state.v1.State.TypesEntry
+	nil,                                     // 115: holdfast.state.v1.State.GroupsEntry
+	nil,                                     // 116: holdfast.state.v1.State.LearnersEntry
+	nil,                                     // 117: holdfast.state.v1.State.NodeStatusEntry
+	nil,                                     // 118: holdfast.state.v1.State.GroupStatusEntry
+	nil,                                     // 119: holdfast.state.v1.State.RequestsEntry
+	nil,                                     // 120: holdfast.state.v1.State.CertificatesEntry
+	nil,                                     // 121: holdfast.state.v1.State.InvitationsEntry
+	nil,                                     // 122: holdfast.state.v1.State.UsersEntry
+	nil,                                     // 123: holdfast.state.v1.State.StandingsEntry
+	nil,                                     // 124: holdfast.state.v1.State.NotifiedEntry
+	nil,                                     // 125: holdfast.state.v1.State.SignalsEntry
+	nil,                                     // 126: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                                     // 127: holdfast.state.v1.State.PasswordsEntry
+	nil,                                     // 128: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                                     // 129: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                                     // 130: holdfast.state.v1.State.ClonesEntry
+	nil,                                     // 131: holdfast.state.v1.State.MountedEntry
+	nil,                                     // 132: holdfast.state.v1.State.CertifiedEntry
+	nil,                                     // 133: holdfast.state.v1.State.UserCertificatesEntry
+	nil,                                     // 134: holdfast.state.v1.State.AnnouncedEntry
+	nil,                                     // 135: holdfast.state.v1.State.AcknowledgedEntry
+	nil,                                     // 136: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                                     // 137: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                                     // 138: holdfast.state.v1.Clone.CopiesEntry
+	nil,                                     // 139: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                                     // 140: holdfast.state.v1.Signal.NodesEntry
+	nil,                                     // 141: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                                     // 142: holdfast.state.v1.Witness.TroublesEntry
+	nil,                                     // 143: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                                     // 144: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                                     // 145: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                                     // 146: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                                     // 147: holdfast.state.v1.Instance.VetoesEntry
+	nil,                                     // 148: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                                     // 149: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                                     // 150: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                                     // 151: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                                     // 152: holdfast.state.v1.Plan.ResetsEntry
+	nil,                                     // 153: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                                     // 154: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                                     // 155: holdfast.state.v1.SetLoad.LoadEntry
+	nil,                                     // 156: holdfast.state.v1.AnnounceConditions.BegunEntry
+	(*messages.Cluster)(nil),                // 157: holdfast.v1.Cluster
+	(*messages.Operation)(nil),              // 158: holdfast.v1.Operation
+	(*messages.Event)(nil),                  // 159: holdfast.v1.Event
+	(*messages.Decision)(nil),               // 160: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),             // 161: google.protobuf.Duration
+	(*messages.FenceOperation)(nil),         // 162: holdfast.v1.FenceOperation
+	(*messages.Lockspaces)(nil),             // 163: holdfast.v1.Lockspaces
+	(*Sites)(nil),                           // 164: holdfast.state.v1.Sites
+	(*messages.RunRecord)(nil),              // 165: holdfast.v1.RunRecord
+	(messages.SignalState)(0),               // 166: holdfast.v1.SignalState
+	(*messages.CoordinationPoint)(nil),      // 167: holdfast.v1.CoordinationPoint
+	(*messages.Node)(nil),                   // 168: holdfast.v1.Node
+	(messages.Replication)(0),               // 169: holdfast.v1.Replication
+	(*messages.Follower)(nil),               // 170: holdfast.v1.Follower
+	(messages.Want)(0),                      // 171: holdfast.v1.Want
+	(*messages.ChangeMountedFSRequest)(nil), // 172: holdfast.v1.ChangeMountedFSRequest
+	(*messages.ChangeLockspaceRequest)(nil), // 173: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),                     // 174: holdfast.state.v1.ChangeSites
+	(*messages.Configuration)(nil),          // 175: holdfast.v1.Configuration
+	(messages.OperationState)(0),            // 176: holdfast.v1.OperationState
+	(*messages.User)(nil),                   // 177: holdfast.v1.User
+	(messages.FenceResult)(0),               // 178: holdfast.v1.FenceResult
+	(*messages.Acknowledgement)(nil),        // 179: holdfast.v1.Acknowledgement
+	(*messages.ResourceType)(nil),           // 180: holdfast.v1.ResourceType
+	(*messages.Group)(nil),                  // 181: holdfast.v1.Group
+	(*messages.MountedFS)(nil),              // 182: holdfast.v1.MountedFS
+	(*messages.ResourceStatus)(nil),         // 183: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	156, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	112, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	113, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	114, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	157, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	113, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	114, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	115, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
 	9,   // 4: holdfast.state.v1.State.config_history:type_name -> holdfast.state.v1.ConfigVersion
 	32,  // 5: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	115, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	116, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	117, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	157, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	158, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	159, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	160, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	116, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	117, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	118, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	158, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	159, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	160, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	161, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
 	33,  // 13: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	118, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	119, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
 	23,  // 15: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	119, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	120, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	121, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	120, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	121, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	122, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
 	28,  // 19: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
 	28,  // 20: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	122, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	161, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	123, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	162, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
 	21,  // 23: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	123, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	124, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	125, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	126, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
-	127, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
-	128, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
-	129, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
-	130, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
-	162, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
-	163, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
-	131, // 34: holdfast.state.v1.State.certified:type_name -> holdfast.state.v1.State.CertifiedEntry
-	132, // 35: holdfast.state.v1.State.user_certificates:type_name -> holdfast.state.v1.State.UserCertificatesEntry
-	133, // 36: holdfast.state.v1.State.announced:type_name -> holdfast.state.v1.State.AnnouncedEntry
-	134, // 37: holdfast.state.v1.State.acknowledged:type_name -> holdfast.state.v1.State.AcknowledgedEntry
-	164, // 38: holdfast.state.v1.State.runs:type_name -> holdfast.v1.RunRecord
-	135, // 39: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	136, // 40: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	92,  // 41: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
-	137, // 42: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	124, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	125, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	126, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	127, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	128, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	129, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
+	130, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
+	131, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
+	163, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
+	164, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
+	132, // 34: holdfast.state.v1.State.certified:type_name -> holdfast.state.v1.State.CertifiedEntry
+	133, // 35: holdfast.state.v1.State.user_certificates:type_name -> holdfast.state.v1.State.UserCertificatesEntry
+	134, // 36: holdfast.state.v1.State.announced:type_name -> holdfast.state.v1.State.AnnouncedEntry
+	135, // 37: holdfast.state.v1.State.acknowledged:type_name -> holdfast.state.v1.State.AcknowledgedEntry
+	165, // 38: holdfast.state.v1.State.runs:type_name -> holdfast.v1.RunRecord
+	136, // 39: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	137, // 40: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	93,  // 41: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
+	138, // 42: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
 	13,  // 43: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
 	4,   // 44: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
 	13,  // 45: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
 	4,   // 46: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
 	15,  // 47: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	138, // 48: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	139, // 49: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	165, // 50: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	160, // 51: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	140, // 52: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	160, // 53: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	166, // 54: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	139, // 48: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	140, // 49: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	166, // 50: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	161, // 51: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	141, // 52: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	161, // 53: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	167, // 54: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
 	25,  // 55: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
 	24,  // 56: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	141, // 57: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	166, // 58: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	166, // 59: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	167, // 60: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	142, // 57: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	167, // 58: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	167, // 59: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	168, // 60: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
 	0,   // 61: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
 	27,  // 62: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
 	27,  // 63: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
@@ -11083,176 +11150,177 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	30,  // 65: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
 	5,   // 66: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
 	33,  // 67: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	160, // 68: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	161, // 68: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
 	1,   // 69: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
 	36,  // 70: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
 	37,  // 71: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	142, // 72: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	143, // 72: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
 	22,  // 73: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
 	35,  // 74: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	160, // 75: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	160, // 76: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	161, // 75: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	161, // 76: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
 	2,   // 77: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	160, // 78: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	143, // 79: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	144, // 80: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	161, // 78: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	144, // 79: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	145, // 80: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
 	22,  // 81: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	145, // 82: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	146, // 83: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	40,  // 84: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
-	41,  // 85: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	168, // 86: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	169, // 87: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	170, // 88: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	147, // 89: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	148, // 90: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	65,  // 91: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	50,  // 92: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	51,  // 93: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	53,  // 94: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	55,  // 95: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	56,  // 96: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	57,  // 97: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	58,  // 98: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	59,  // 99: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	60,  // 100: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	62,  // 101: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	70,  // 102: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	71,  // 103: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	82,  // 104: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	85,  // 105: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	86,  // 106: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	87,  // 107: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	91,  // 108: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	83,  // 109: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	84,  // 110: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	90,  // 111: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	49,  // 112: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	47,  // 113: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	48,  // 114: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	88,  // 115: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	89,  // 116: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	45,  // 117: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	46,  // 118: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	93,  // 119: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	94,  // 120: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	95,  // 121: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	96,  // 122: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	97,  // 123: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	98,  // 124: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	99,  // 125: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	100, // 126: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	101, // 127: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	102, // 128: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	103, // 129: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	105, // 130: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	104, // 131: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	72,  // 132: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	73,  // 133: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	74,  // 134: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	76,  // 135: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	77,  // 136: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	78,  // 137: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	79,  // 138: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	80,  // 139: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	81,  // 140: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	75,  // 141: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	16,  // 142: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	17,  // 143: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	10,  // 144: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
-	14,  // 145: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	171, // 146: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
-	172, // 147: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
-	173, // 148: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
-	44,  // 149: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
-	108, // 150: holdfast.state.v1.Command.certify:type_name -> holdfast.state.v1.Certify
-	109, // 151: holdfast.state.v1.Command.note_user_certificate:type_name -> holdfast.state.v1.NoteUserCertificate
-	110, // 152: holdfast.state.v1.Command.announce_conditions:type_name -> holdfast.state.v1.AnnounceConditions
-	111, // 153: holdfast.state.v1.Command.acknowledge_conditions:type_name -> holdfast.state.v1.AcknowledgeConditions
-	164, // 154: holdfast.state.v1.Command.record_run:type_name -> holdfast.v1.RunRecord
-	92,  // 155: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	166, // 156: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	149, // 157: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	174, // 158: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	160, // 159: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	160, // 160: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	54,  // 161: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	52,  // 162: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	160, // 163: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	160, // 164: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 165: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	61,  // 166: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	150, // 167: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	64,  // 168: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	66,  // 169: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	159, // 170: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	69,  // 171: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	158, // 172: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	21,  // 173: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	67,  // 174: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	68,  // 175: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	151, // 176: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	82,  // 177: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	63,  // 178: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	170, // 179: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	152, // 180: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	65,  // 181: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 182: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	39,  // 183: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	175, // 184: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	157, // 185: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	22,  // 186: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	20,  // 187: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	153, // 188: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	154, // 189: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	160, // 190: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	35,  // 191: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	160, // 192: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	158, // 193: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	158, // 194: holdfast.state.v1.Audit.event:type_name -> holdfast.v1.Event
-	26,  // 195: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	176, // 196: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	29,  // 197: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 198: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	27,  // 199: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	177, // 200: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	107, // 201: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	155, // 202: holdfast.state.v1.AnnounceConditions.begun:type_name -> holdfast.state.v1.AnnounceConditions.BegunEntry
-	178, // 203: holdfast.state.v1.AcknowledgeConditions.acknowledgement:type_name -> holdfast.v1.Acknowledgement
-	167, // 204: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	179, // 205: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	180, // 206: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	33,  // 207: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	34,  // 208: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	38,  // 209: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	31,  // 210: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	26,  // 211: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	176, // 212: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	29,  // 213: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	19,  // 214: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	18,  // 215: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	15,  // 216: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 217: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	11,  // 218: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	181, // 219: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
-	108, // 220: holdfast.state.v1.State.CertifiedEntry.value:type_name -> holdfast.state.v1.Certify
-	158, // 221: holdfast.state.v1.State.AnnouncedEntry.value:type_name -> holdfast.v1.Event
-	178, // 222: holdfast.state.v1.State.AcknowledgedEntry.value:type_name -> holdfast.v1.Acknowledgement
-	12,  // 223: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	20,  // 224: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 225: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	42,  // 226: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	39,  // 227: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	182, // 228: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	170, // 229: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	182, // 230: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	170, // 231: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	158, // 232: holdfast.state.v1.AnnounceConditions.BegunEntry.value:type_name -> holdfast.v1.Event
-	233, // [233:233] is the sub-list for method output_type
-	233, // [233:233] is the sub-list for method input_type
-	233, // [233:233] is the sub-list for extension type_name
-	233, // [233:233] is the sub-list for extension extendee
-	0,   // [0:233] is the sub-list for field type_name
+	146, // 82: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	147, // 83: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	40,  // 84: holdfast.state.v1.Instance.made_way:type_name -> holdfast.state.v1.MadeWay
+	41,  // 85: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
+	42,  // 86: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
+	169, // 87: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	170, // 88: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	171, // 89: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	148, // 90: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	149, // 91: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	66,  // 92: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	51,  // 93: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	52,  // 94: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	54,  // 95: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	56,  // 96: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	57,  // 97: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	58,  // 98: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	59,  // 99: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	60,  // 100: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	61,  // 101: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	63,  // 102: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	71,  // 103: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	72,  // 104: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	83,  // 105: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	86,  // 106: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	87,  // 107: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	88,  // 108: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	92,  // 109: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	84,  // 110: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	85,  // 111: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	91,  // 112: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	50,  // 113: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	48,  // 114: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	49,  // 115: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	89,  // 116: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	90,  // 117: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	46,  // 118: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	47,  // 119: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	94,  // 120: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	95,  // 121: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	96,  // 122: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	97,  // 123: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	98,  // 124: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	99,  // 125: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	100, // 126: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	101, // 127: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	102, // 128: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	103, // 129: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	104, // 130: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	106, // 131: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	105, // 132: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	73,  // 133: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	74,  // 134: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	75,  // 135: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	77,  // 136: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	78,  // 137: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	79,  // 138: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	80,  // 139: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	81,  // 140: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	82,  // 141: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	76,  // 142: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	16,  // 143: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	17,  // 144: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	10,  // 145: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	14,  // 146: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	172, // 147: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	173, // 148: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
+	174, // 149: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
+	45,  // 150: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
+	109, // 151: holdfast.state.v1.Command.certify:type_name -> holdfast.state.v1.Certify
+	110, // 152: holdfast.state.v1.Command.note_user_certificate:type_name -> holdfast.state.v1.NoteUserCertificate
+	111, // 153: holdfast.state.v1.Command.announce_conditions:type_name -> holdfast.state.v1.AnnounceConditions
+	112, // 154: holdfast.state.v1.Command.acknowledge_conditions:type_name -> holdfast.state.v1.AcknowledgeConditions
+	165, // 155: holdfast.state.v1.Command.record_run:type_name -> holdfast.v1.RunRecord
+	93,  // 156: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	167, // 157: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	150, // 158: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	175, // 159: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	161, // 160: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	161, // 161: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	55,  // 162: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	53,  // 163: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	161, // 164: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	161, // 165: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 166: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	62,  // 167: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	151, // 168: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	65,  // 169: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	67,  // 170: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	160, // 171: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	70,  // 172: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	159, // 173: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	21,  // 174: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	68,  // 175: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	69,  // 176: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	152, // 177: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	83,  // 178: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	64,  // 179: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	171, // 180: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	153, // 181: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	66,  // 182: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 183: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	39,  // 184: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	176, // 185: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	158, // 186: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	22,  // 187: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	20,  // 188: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	154, // 189: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	155, // 190: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	161, // 191: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	35,  // 192: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	161, // 193: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	159, // 194: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	159, // 195: holdfast.state.v1.Audit.event:type_name -> holdfast.v1.Event
+	26,  // 196: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	177, // 197: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	29,  // 198: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 199: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	27,  // 200: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	178, // 201: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	108, // 202: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	156, // 203: holdfast.state.v1.AnnounceConditions.begun:type_name -> holdfast.state.v1.AnnounceConditions.BegunEntry
+	179, // 204: holdfast.state.v1.AcknowledgeConditions.acknowledgement:type_name -> holdfast.v1.Acknowledgement
+	168, // 205: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	180, // 206: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	181, // 207: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	33,  // 208: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	34,  // 209: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	38,  // 210: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	31,  // 211: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	26,  // 212: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	177, // 213: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	29,  // 214: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	19,  // 215: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	18,  // 216: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	15,  // 217: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 218: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	11,  // 219: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	182, // 220: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	109, // 221: holdfast.state.v1.State.CertifiedEntry.value:type_name -> holdfast.state.v1.Certify
+	159, // 222: holdfast.state.v1.State.AnnouncedEntry.value:type_name -> holdfast.v1.Event
+	179, // 223: holdfast.state.v1.State.AcknowledgedEntry.value:type_name -> holdfast.v1.Acknowledgement
+	12,  // 224: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	20,  // 225: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 226: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	43,  // 227: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	39,  // 228: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	183, // 229: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	171, // 230: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	183, // 231: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	171, // 232: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	159, // 233: holdfast.state.v1.AnnounceConditions.BegunEntry.value:type_name -> holdfast.v1.Event
+	234, // [234:234] is the sub-list for method output_type
+	234, // [234:234] is the sub-list for method input_type
+	234, // [234:234] is the sub-list for extension type_name
+	234, // [234:234] is the sub-list for extension extendee
+	0,   // [0:234] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -11266,7 +11334,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*TellClone_Role)(nil),
 		(*TellClone_Notified)(nil),
 	}
-	file_internal_cluster_state_statepb_state_proto_msgTypes[36].OneofWrappers = []any{
+	file_internal_cluster_state_statepb_state_proto_msgTypes[37].OneofWrappers = []any{
 		(*Command_Configure)(nil),
 		(*Command_GuardStarted)(nil),
 		(*Command_Evict)(nil),
@@ -11337,7 +11405,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   149,
+			NumMessages:   150,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -87,10 +87,8 @@ func (p *Pass) link() {
 				earlier.turn = max(earlier.turn, gr.turn)
 			}
 			for _, d := range gr.Children {
-				if !d.Offline() {
-					d.Child.Weight = max(d.Child.Weight, gr.Weight)
-				}
 				if !d.Equals() {
+					d.Child.Weight = max(d.Child.Weight, gr.Weight)
 					d.Child.turn = max(d.Child.turn, gr.turn)
 				}
 			}

@@ -148,20 +148,7 @@ func Reject(w *model.Instance, sp *model.Spot, manual bool) *rejection {
 
 // AtOdds says which other group keeps the instance from that node; nil: none.
 func AtOdds(w *model.Instance, sp *model.Spot, manual bool) *rejection {
-	why := w.GivesWay(sp)
-	if why == "" && !w.BringsChildren {
-		why = w.Childless(sp)
-	}
-	if why == "" {
-		why = outbid(w, sp)
-	}
-	if why == "" && manual && w.Config.GetPackage() != nil && sp != w.Home() && w.Evicting(sp) != "" {
-		why = fmt.Sprintf("%s would have to make room there (%s), and a package that is run by hand displaces "+
-			"nobody: halt the other one first", w.Config.GetName(), w.Evicting(sp))
-	}
-	if why == "" && manual && sp != w.Home() { // after a fault the group comes nevertheless
-		why = w.FrozenInTheWay(sp)
-	}
+	why := hindered(w, sp, manual)
 	if why == "" && (!manual || w.Op != nil) { // an operation that took the room back would be pushed off again
 		why = owed(w, sp)
 	}
@@ -171,30 +158,29 @@ func AtOdds(w *model.Instance, sp *model.Spot, manual bool) *rejection {
 	return nil
 }
 
-// owed says that the instance has just made room there for one of higher drag priority that is
-// still to come: whose turn it is in this pass does not matter; empty: it has not.
-func owed(w *model.Instance, sp *model.Spot) string {
-	if w.Book.GetGivesWayTo() == "" {
-		return ""
+// hindered is AtOdds without the room that the instance owes to another one.
+func hindered(w *model.Instance, sp *model.Spot, manual bool) string {
+	why := w.GivesWay(sp)
+	if why == "" && !w.BringsChildren {
+		why = w.Childless(sp)
 	}
-	for _, gr := range w.Groups {
-		if gr.Config.GetName() != w.Book.GetGivesWayTo() {
-			continue
-		}
-		for _, to := range gr.Instances {
-			if to.Run.GetTrigger() == model.PreOnline && !to.Bound(sp) {
-				continue // it has its room on another node
-			}
-			at := to.Spot(sp.Node)
-			if at != nil && AwaitsPlace(to) && Reject(to, at, false) == nil && !w.Ledger.Fits(sp.Node, to, w) {
-				return fmt.Sprintf("%s made room on %s for %s", w.Config.GetName(), sp.Node, gr.Config.GetName())
-			}
-		}
+	if why == "" {
+		why = outbid(w, sp)
 	}
-	return ""
+	if why == "" && !manual {
+		why = w.EvictedInVain(sp)
+	}
+	if why == "" && manual && w.Config.GetPackage() != nil && sp != w.Home() && w.Evicting(sp) != "" {
+		why = fmt.Sprintf("%s would have to make room there (%s), and a package that is run by hand displaces "+
+			"nobody: halt the other one first", w.Config.GetName(), w.Evicting(sp))
+	}
+	if why == "" && manual && sp != w.Home() { // after a fault the group comes nevertheless
+		why = w.FrozenInTheWay(sp)
+	}
+	return why
 }
 
-// Unfit is reject without atOdds.
+// Unfit is Reject without AtOdds.
 func Unfit(w *model.Instance, sp *model.Spot, manual bool) *rejection {
 	if why := RejectNode(w, sp); why != "" {
 		return &rejection{Node: sp.Node, Why: why}

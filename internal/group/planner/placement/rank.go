@@ -23,8 +23,16 @@ func ByFailOver(w *model.Instance, nodes []string, of string) model.Ranking {
 	return preferring(w, r.Sorted())
 }
 
-// ByAutoStart ranks the nodes of the AutoStartList.
-func ByAutoStart(w *model.Instance) model.Ranking {
+// Search ranks the nodes on which the instance may start by itself: at first those of its autoStartList, later all.
+func Search(w *model.Instance) model.Ranking {
+	if w.Book.GetIntentOnline() {
+		return Together(w, ByFailOver(w, w.SystemList(), "system list"))
+	}
+	return Together(w, byAutoStart(w))
+}
+
+// byAutoStart ranks the nodes of the AutoStartList.
+func byAutoStart(w *model.Instance) model.Ranking {
 	nodes := w.AutoStartList()
 	r := InOrder(w, nodes, "autoStartList")
 	switch w.Attr.StartPolicy {
