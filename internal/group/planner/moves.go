@@ -171,7 +171,7 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 	}
 	g := w.Config.GetName()
 	for _, v := range best {
-		if !orders.MayGoOff(v.W, v.Sp, "displaced") {
+		if parentArrives(v.W) || !orders.MayGoOff(v.W, v.Sp, "displaced") {
 			continue
 		}
 		v.W.Book.GivesWayTo = g
@@ -188,6 +188,15 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 	w.Ledger.Claim(w, at)
 	w.Book.Waiting = fmt.Sprintf("room is made for %s on %s", g, at)
 	return true
+}
+
+// parentArrives: this pass has ordered a group online that requires the instance. The same plan must not take the
+// instance away (P8).
+func parentArrives(w *model.Instance) bool {
+	ordered := func(p *model.Instance) bool { return p.Home() != nil && p.Home().Order != nil }
+	return slices.ContainsFunc(w.Parents, func(d model.Dependency) bool {
+		return !d.Offline() && slices.ContainsFunc(d.Parent.Instances, ordered)
+	})
 }
 
 // victims are the instances that have to leave a node so that there is room for
