@@ -87,12 +87,16 @@ func (a *applier) release(c *pb.Clear) {
 	}
 }
 
-// forgive has a group tried again where it has failed.
+// MadeWayProtocol is the first in which the planner notes who has made way for a group, since a clear removes that.
+const MadeWayProtocol = 4
+
+// forgive has a group tried again where it has failed, and lets others make way for it again.
 func (a *applier) forgive(c *pb.Clear) {
 	for _, b := range a.s.GroupStatus[c.GetGroup()].Instances { // in any order: one has nothing to do with another
 		if delete(b.Vetoes, c.GetNode()); c.GetNode() == "" {
 			b.Vetoes = nil
 		}
+		b.MadeWay = nil
 		tried := len(b.Tried)
 		if b.Tried = slices.DeleteFunc(b.Tried, func(n string) bool {
 			return c.GetNode() == "" || n == c.GetNode()

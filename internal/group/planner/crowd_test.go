@@ -62,6 +62,7 @@ func crowdedWorld(t *rapid.T) *world {
 		w.drawHints(i)
 	}
 	w.start()
+	w.s.Protocol = state.MadeWayProtocol
 	return w
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
-	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
 )
 
 // What a group says of others without depending on them (P13): startsAfter orders starts and stops that happen at
@@ -38,7 +37,7 @@ func starts(w *model.Instance, seen map[*model.Group]bool) bool {
 		return w.Stays(h) && !w.Book.GetOnline() && len(h.Stuck) == 0 && !mayRetryForEver &&
 			(!h.Confirmed() || w.IsAtWork(h))
 	}
-	if !placement.Seeks(w) || w.SwitchedOff() != "" {
+	if !w.Seeks() || w.SwitchedOff() != "" {
 		return false
 	}
 	if w.Polling && w.Tally == nil ||

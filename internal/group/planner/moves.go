@@ -145,10 +145,10 @@ func goesHome(w *model.Instance, h *model.Spot) *model.Spot {
 	return w.Spot(nodes[0])
 }
 
-// makeRoom pushes groups of lower drag priority off a node, for an instance that
-// would be online there if there were room. It says whether the instance now waits for room.
+// makeRoom pushes groups off a node, for an instance that would be online there if there were room: those of lower drag
+// priority, and those that would give way to it anyway. It says whether the instance now waits for room.
 func makeRoom(w *model.Instance, c *placement.Choice) bool {
-	if w.Config.GetDragPriority() == 0 {
+	if w.Config.GetDragPriority() == 0 && len(w.Parents) == 0 {
 		return false
 	}
 	var best []model.Holder
@@ -162,7 +162,7 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 			best, at = nil, no.Node
 			break
 		}
-		if victims := victims(w, no.Node); victims != nil && (best == nil || cheaper(victims, best)) {
+		if victims := victims(w, no.Node); victims != nil && (best == nil || cheaper(w, victims, best)) {
 			best, at = victims, no.Node
 		}
 	}
@@ -175,10 +175,9 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 			continue
 		}
 		v.W.Book.GivesWayTo = g
-		v.W.Book.Cause = fmt.Sprintf("%s makes room on %s for %s, which has the higher drag priority (%d, it has %d)",
-			v.W.Config.GetName(), at, g, w.Config.GetDragPriority(), v.W.Config.GetDragPriority())
+		v.W.Book.Cause = whyDisplaced(w, v)
 		if v.W.Stays(v.Sp) { // else it has begun to leave, and waits for its parents
-			w.HasMoved(v.W, at)
+			w.HasPushed(v.W, at)
 		}
 		orders.TakeOff(v.W, v.Sp, v.W.Book.Cause)
 		if v.W.Home() == nil {
@@ -188,6 +187,15 @@ func makeRoom(w *model.Instance, c *placement.Choice) bool {
 	w.Ledger.Claim(w, at)
 	w.Book.Waiting = fmt.Sprintf("room is made for %s on %s", g, at)
 	return true
+}
+
+// whyDisplaced says why the holder leaves its node for the instance.
+func whyDisplaced(w *model.Instance, v model.Holder) string {
+	if w.Evicts(v) {
+		return fmt.Sprintf("%s gives way to %s on %s", v.W.Config.GetName(), w.Config.GetName(), v.Sp.Node)
+	}
+	return fmt.Sprintf("%s makes room on %s for %s, which has the higher drag priority (%d, it has %d)",
+		v.W.Config.GetName(), v.Sp.Node, w.Config.GetName(), w.Config.GetDragPriority(), v.W.Config.GetDragPriority())
 }
 
 // parentArrives: this pass has ordered a group online that requires the instance. The same plan must not take the
@@ -209,9 +217,7 @@ func victims(w *model.Instance, node string) []model.Holder {
 			may = append(may, h)
 		}
 	}
-	slices.SortStableFunc(may, func(x, y model.Holder) int {
-		return int(x.W.Config.GetDragPriority()) - int(y.W.Config.GetDragPriority())
-	})
+	slices.SortStableFunc(may, func(x, y model.Holder) int { return cost(w, x) - cost(w, y) })
 	fitsWithout := func(these []model.Holder) bool {
 		var gone []room.Holder
 		for _, h := range these {
@@ -240,9 +246,18 @@ func victims(w *model.Instance, node string) []model.Holder {
 // mayDisplace: the holder may be pushed off for the instance.
 func mayDisplace(w *model.Instance, h model.Holder) bool {
 	v := h.W
-	return !needs(w.Group, v.Group, 0) && placement.Outranks(w.Group, v.Group) && w.MayMove(v, h.Sp.Node) &&
+	yields := placement.Outranks(w.Group, v.Group) || w.Evicts(h)
+	return yields && !needs(w.Group, v.Group, 0) && w.MayMove(v, h.Sp.Node) &&
 		h.Sp.Want() == model.WantOnline && h.Sp.Confirmed() &&
 		v.Held == "" && v.Frozen() == "" && v.SwitchedOff() == "" && len(h.Sp.Stuck) == 0
+}
+
+// cost of pushing the holder off for the instance: none if it has to leave anyway, else more with its drag priority.
+func cost(w *model.Instance, h model.Holder) int {
+	if w.Evicts(h) {
+		return 0
+	}
+	return 1 + int(h.W.Config.GetDragPriority())
 }
 
 // needs: the group requires the other one, directly or not, so that pushing that off would not help it.
@@ -253,10 +268,10 @@ func needs(gr *model.Group, other *model.Group, depth int) bool {
 }
 
 // cheaper: the most important of these is less important than that of those, or there are fewer.
-func cheaper(these, those []model.Holder) bool {
-	most := func(hs []model.Holder) (p uint32) {
+func cheaper(w *model.Instance, these, those []model.Holder) bool {
+	most := func(hs []model.Holder) (p int) {
 		for _, h := range hs {
-			p = max(p, h.W.Config.GetDragPriority())
+			p = max(p, cost(w, h))
 		}
 		return p
 	}

@@ -46,7 +46,7 @@ func begin(w *model.Instance) {
 		b.Tried = nil
 		leaveSource(w, h)
 	case model.OpOnline:
-		b.Tried, b.MadeWay, b.Retries, b.Clears = nil, nil, 0, 0
+		b.Tried, b.Retries, b.Clears = nil, 0, 0
 		if h != nil {
 			complement(w, h)
 		}

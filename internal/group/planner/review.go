@@ -264,7 +264,7 @@ func drag(w *model.Instance, h *model.Spot) bool {
 		return false
 	}
 	if !w.Stays(w.Home()) { // else preoffline still runs
-		parent.HasMoved(w, h.Node)
+		parent.HasDragged(w, h.Node)
 	}
 	return true
 }
@@ -313,6 +313,7 @@ func arrived(w *model.Instance, h *model.Spot) {
 	b.Online, b.LastOnline, b.Tried, b.Cause = true, h.Node, nil, ""
 	b.Site = w.State.GetNodes()[h.Node].GetSite()
 	b.PersistentDown = nil
+	w.ForgetDrags()
 }
 
 // gone: the instance's node was evicted or detached, and what ran there may still run.

@@ -159,7 +159,7 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 	case "record":
 		b.record(word(0))
 	case "protocol":
-		b.s.Protocol = state.LeadProtocol
+		b.s.Protocol = state.MadeWayProtocol
 	case "own-disk":
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Disks = map[string]string{"/dev/vg/vm": word(0)}
 	case "unready":

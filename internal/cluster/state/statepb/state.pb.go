@@ -3557,7 +3557,7 @@ type Instance struct {
 	VetoedMs int64             `protobuf:"varint,34,opt,name=vetoed_ms,json=vetoedMs,proto3" json:"vetoed_ms,omitempty"`
 	// The last evacuation that took it offline: that operation waits until it is online again.
 	Evacuation uint64 `protobuf:"varint,35,opt,name=evacuation,proto3" json:"evacuation,omitempty"`
-	// Each time that another group was taken off a node for its sake, since it was last ordered online.
+	// From protocol 4 on: each time that another group was taken off a node for its sake, until that has proved useful.
 	MadeWay []*MadeWay `protobuf:"bytes,36,rep,name=made_way,json=madeWay,proto3" json:"made_way,omitempty"`
 	// The node to which it is to move while it runs, until that is decided either way.
 	MigratesTo string `protobuf:"bytes,80,opt,name=migrates_to,json=migratesTo,proto3" json:"migrates_to,omitempty"`
@@ -3929,9 +3929,11 @@ func (x *Instance) GetDemotedMs() int64 {
 
 // MadeWay says that a group was taken off a node for the sake of another one.
 type MadeWay struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Node  string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// It was dragged along, as a child.
+	Dragged       bool `protobuf:"varint,3,opt,name=dragged,proto3" json:"dragged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3978,6 +3980,13 @@ func (x *MadeWay) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *MadeWay) GetDragged() bool {
+	if x != nil {
+		return x.Dragged
+	}
+	return false
 }
 
 // Lead is what the cluster remembers of a leader. It outlives the leader's node, and a stop of the whole cluster.
@@ -10369,10 +10378,11 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"demoted_ms\x18. \x01(\x03R\tdemotedMs\x1a9\n" +
 	"\vVetoesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"M\n" +
 	"\aMadeWay\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\xe3\x03\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
+	"\adragged\x18\x03 \x01(\bR\adragged\"\xe3\x03\n" +
 	"\x04Lead\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1e\n" +
 	"\n" +

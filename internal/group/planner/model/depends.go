@@ -87,9 +87,12 @@ func (p *Pass) link() {
 				earlier.turn = max(earlier.turn, gr.turn)
 			}
 			for _, d := range gr.Children {
-				if !d.Equals() {
+				if d.Equals() {
+					continue
+				}
+				d.Child.turn = max(d.Child.turn, gr.turn)
+				if slices.ContainsFunc(gr.Instances, (*Instance).Seeks) {
 					d.Child.Weight = max(d.Child.Weight, gr.Weight)
-					d.Child.turn = max(d.Child.turn, gr.turn)
 				}
 			}
 		}
@@ -274,6 +277,12 @@ func (w *Instance) Evicting(to *Spot) string {
 		}
 	}
 	return ""
+}
+
+// Evicts reports whether the holder has to leave when the instance comes to its node.
+func (w *Instance) Evicts(h Holder) bool {
+	to := w.Spot(h.Sp.Node)
+	return to != nil && slices.Contains(w.evicted(to), h)
 }
 
 // evicted are the parents that may not stay if the group comes to a node: those that give way to it, and those that

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -11,7 +12,7 @@ import (
 // can start then. What third groups do meanwhile can prove that wrong each time. So such a move is repeated only once
 // (P14).
 
-// movesInVain is how often a group leaves the same node for an instance that does not start after that.
+// movesInVain is how often a group leaves the same node for an instance that gains nothing by it.
 const movesInVain = 2
 
 // MayMove reports whether the other one may be taken off the node for the instance's sake.
@@ -20,9 +21,32 @@ func (w *Instance) MayMove(other *Instance, node string) bool {
 	return leavesAlready || w.timesMoved(other.Config.GetName(), node) < movesInVain
 }
 
-// HasMoved notes that the other one is taken off the node for the instance's sake.
-func (w *Instance) HasMoved(other *Instance, node string) {
-	w.Book.MadeWay = append(w.Book.MadeWay, &statepb.MadeWay{Group: other.Config.GetName(), Node: node})
+// HasPushed notes that the other one leaves the node so that the instance can come.
+func (w *Instance) HasPushed(other *Instance, node string) {
+	w.noteMove(&statepb.MadeWay{Group: other.Config.GetName(), Node: node})
+}
+
+// HasDragged notes that a child leaves the node, to join the instance elsewhere.
+func (w *Instance) HasDragged(child *Instance, node string) {
+	w.noteMove(&statepb.MadeWay{Group: child.Config.GetName(), Node: node, Dragged: true})
+}
+
+func (w *Instance) noteMove(m *statepb.MadeWay) {
+	if w.State.GetProtocol() >= state.MadeWayProtocol {
+		w.Book.MadeWay = append(w.Book.MadeWay, m)
+	}
+}
+
+// ForgetPushes is for an instance that is ordered online. Nobody whom it has pushed off can push it off in turn.
+func (w *Instance) ForgetPushes() {
+	w.Book.MadeWay = slices.DeleteFunc(w.Book.MadeWay, func(m *statepb.MadeWay) bool { return !m.GetDragged() })
+}
+
+// ForgetDrags is for an instance that is online. Another parent may drag the child back, so it has to stay for a while.
+func (w *Instance) ForgetDrags() {
+	if len(w.Book.GetMadeWay()) > 0 && w.Due(w.Book.GetPlacedMs()+w.ResidenceMs()) {
+		w.Book.MadeWay = nil
+	}
 }
 
 // NoteEviction tells the children that are about to come that the instance leaves h for them.
@@ -30,7 +54,7 @@ func (w *Instance) NoteEviction(h *Spot) {
 	for _, d := range w.Children {
 		for _, c := range d.Child.Instances {
 			if to := c.Spot(c.Claims); to != nil && slices.Contains(c.evicted(to), Holder{w, h}) {
-				c.HasMoved(w, h.Node)
+				c.HasPushed(w, h.Node)
 			}
 		}
 	}
@@ -58,7 +82,7 @@ func (w *Instance) AndMovedInVain(why string) string {
 		for _, other := range gr.Instances {
 			if h := other.Home(); h != nil && !w.MayMove(other, h.Node) {
 				return fmt.Sprintf("%s; %s has left %s for it %d times in vain, and now stays: to try again, "+
-					"holdfast group online %s", why, gr.Config.GetName(), h.Node, movesInVain, w.Config.GetName())
+					"holdfast group clear %s", why, gr.Config.GetName(), h.Node, movesInVain, w.Config.GetName())
 			}
 		}
 	}

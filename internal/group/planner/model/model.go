@@ -67,9 +67,9 @@ type Group struct {
 	// Groups that it starts after, those that start after it, and the one whose node it prefers.
 	Earlier, Later []*Group
 	Preferred      *Group
-	// The greatest drag priority of itself and of all that require it or give way to it.
+	// The greatest drag priority of itself and of all that require it or give way to it, if they are to be online.
 	Weight uint32
-	// The same, and of all that start after it: the greatest has the first turn.
+	// The same, be they to be online or not, and of all that start after it: the greatest has the first turn.
 	turn uint32
 	// What a leader group asks of a ballot; nil: it is another kind of group.
 	Election *state.Election

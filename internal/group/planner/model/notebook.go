@@ -46,6 +46,13 @@ type Stranding struct {
 	Wanted bool
 }
 
+// Seeks: the instance is to be online, or will be once it can start by itself.
+func (w *Instance) Seeks() bool {
+	b := w.Book
+	return b.GetIntentOnline() || w.StartsItself() && !b.GetAutoStarted() && !b.GetHeldOffline() &&
+		b.GetWaitsForNode() == ""
+}
+
 func (w *Instance) FailsOver() bool { return w.Attr.AutoFailOver > 0 }
 
 // LeftRunning: the node is being stopped, and what runs of the group there goes on (sysDownPolicy).

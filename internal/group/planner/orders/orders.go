@@ -91,7 +91,7 @@ func Bring(w *model.Instance, sp *model.Spot, rejections []*v1.Rejection, reason
 	delete(b.Vetoes, sp.Node)
 	b.Parting, b.PartingMs, b.LeftInPart = "", 0, false
 	b.BoundFor, b.GivesWayTo, b.WaitsSinceMs, b.PlacedMs = "", "", 0, w.NowMs
-	b.MadeWay = nil
+	w.ForgetPushes()
 }
 
 // TakeOff orders the instance offline on a node, whatever for; preoffline, where it

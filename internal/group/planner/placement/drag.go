@@ -35,16 +35,9 @@ func led(w *model.Instance, h *model.Spot) bool {
 	})
 }
 
-// Seeks: the instance is to be online, or will be once it can start by itself.
-func Seeks(w *model.Instance) bool {
-	b := w.Book
-	return b.GetIntentOnline() || w.StartsItself() && !b.GetAutoStarted() && !b.GetHeldOffline() &&
-		b.GetWaitsForNode() == ""
-}
-
 // AwaitsPlace: the instance looks for a place, and could take one at once.
 func AwaitsPlace(w *model.Instance) bool {
-	return Seeks(w) && w.Home() == nil && w.Book.GetOperation() == 0 && w.Held == "" && w.SwitchedOff() == "" &&
+	return w.Seeks() && w.Home() == nil && w.Book.GetOperation() == 0 && w.Held == "" && w.SwitchedOff() == "" &&
 		w.Frozen() == "" &&
 		w.Env.Seeded && w.Blocked(nil) == ""
 }
@@ -58,7 +51,7 @@ func KeptForRival(w *model.Instance, p *model.Instance, h, to *model.Spot) bool 
 		}
 		rival := d.Parent.Instances[0]
 		runs := rival.Home() != nil && rival.Home().Node == h.Node
-		wouldRun := Seeks(rival) && rival.SwitchedOff() == "" && CannotRun(rival, h.Node) == ""
+		wouldRun := rival.Seeks() && rival.SwitchedOff() == "" && CannotRun(rival, h.Node) == ""
 		return (runs || wouldRun) && CannotRun(rival, to.Node) != ""
 	})
 }
@@ -104,7 +97,7 @@ func Together(w *model.Instance, r model.Ranking) model.Ranking {
 		return cmp.Compare(a.Parent.Config.GetDragPriority(), b.Parent.Config.GetDragPriority())
 	}
 	for _, d := range slices.SortedStableFunc(slices.Values(w.Parents), byPriority) { // the last one counts most
-		if !Drags(d) || !Seeks(d.Parent.Instances[0]) || d.Parent.SwitchedOff() != "" {
+		if !Drags(d) || !d.Parent.Instances[0].Seeks() || d.Parent.SwitchedOff() != "" {
 			continue
 		}
 		p := d.Parent.Instances[0]
@@ -159,7 +152,7 @@ func KeptAway(w *model.Instance, h, home *model.Spot) string {
 		if !Drags(d) || d.Parent.SwitchedOff() != "" {
 			continue
 		}
-		if p := d.Parent.Instances[0]; p.Home() == nil && Seeks(p) && CannotRun(p, h.Node) == "" &&
+		if p := d.Parent.Instances[0]; p.Home() == nil && p.Seeks() && CannotRun(p, h.Node) == "" &&
 			(CannotRun(p, home.Node) != "" || !w.Ledger.Fits(home.Node, w, p)) {
 			return fmt.Sprintf("%s, which requires %s, can run on %s and not on %s",
 				d.Parent.Config.GetName(), w.Config.GetName(), h.Node, home.Node)
