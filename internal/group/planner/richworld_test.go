@@ -40,6 +40,7 @@ func richWorld(t *rapid.T) *world {
 		w.drawHints(i)
 	}
 	w.start()
+	w.s.Protocol = state.MadeWayProtocol
 	return w
 }
 
