@@ -1,10 +1,13 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
@@ -22,6 +25,9 @@ const LossLimit = 1 << 20
 
 // LeadProtocol is the version of the protocol from which on all members keep and obey [pb.Lead] and [pb.CatchUp].
 const LeadProtocol = 3
+
+// positionProtocol is the first in which a leader's report itself moves the position of [pb.Lead].
+const positionProtocol = 4
 
 // LeaderOf returns the resource of type Leader of a group; nil: it has none.
 func LeaderOf(g *v1.Group) *v1.Resource {
@@ -117,4 +123,28 @@ func restoredLead(l *pb.Lead) *pb.Lead {
 	}
 	return &pb.Lead{Generation: l.GetGeneration(), Position: l.GetPosition(), IssuedGeneration: l.GetIssuedGeneration(),
 		Replication: v1.Replication_REPLICATION_UNMANAGED}
+}
+
+// notePosition takes the position that a leader has just reported into its record. That can't be left to the planner:
+// the next report may replace this one before a plan is committed, and a ballot would then underrate the loss.
+func (a *applier) notePosition(g *v1.Group, node string) {
+	gs := a.s.GetGroupStatus()[g.GetName()]
+	book, on := Book(gs, ""), gs.GetNodes()[node]
+	lead := book.GetLead()
+	if a.s.GetProtocol() < positionProtocol || lead.GetNode() != node || lead.GetEnded() {
+		return
+	}
+	status := on.GetResources()[LeaderOf(g).GetName()]
+	if on.GetWant() != v1.Want_WANT_ONLINE || status.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
+		return
+	}
+	bid := status.GetBid()
+	order := cmp.Or(cmp.Compare(bid.GetGeneration(), lead.GetGeneration()),
+		cmp.Compare(bid.GetPosition(), lead.GetPosition()))
+	if bid.GetRefusal() != "" || order <= 0 {
+		return
+	}
+	book.Lead = proto.CloneOf(lead) // a simulation may share it
+	book.Lead.Generation, book.Lead.Position = bid.GetGeneration(), bid.GetPosition()
+	book.Lead.IssuedGeneration = max(lead.GetIssuedGeneration(), bid.GetGeneration())
 }

@@ -49,6 +49,7 @@ func (a *applier) report(c *pb.Report) *Refused {
 			on.Resources[name] = st
 			on.Vouched = on.Vouched && st.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE
 		}
+		a.notePosition(g, c.GetNode())
 		if on.GetDetached() && on.GetReportedIntent() == on.GetIntent() {
 			a.attached(c.GetNode(), gr.GetGroup(), on)
 		}

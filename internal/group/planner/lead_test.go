@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // bid has a node answer the open ballot of a leader group, or tell its bid outside of one.
@@ -33,10 +35,13 @@ func (b *bench) bid(t *testing.T, d *datadriven.TestData, node, group string) {
 	if gs.Nodes[node] == nil {
 		var copies *v1.Group
 		copies, resource = state.CopiesOf(b.s, b.s.Groups[group])
-		gs = b.s.GroupStatus[copies.GetName()]
+		group = copies.GetName()
 	}
-	gs.Nodes[node].Resources[resource.GetName()].Bid = bid
-	b.s.PlanRevision++
+	on := b.s.GroupStatus[group].Nodes[node]
+	status := proto.CloneOf(on.Resources[resource.GetName()])
+	status.Bid = bid
+	b.send(node, &statepb.GroupReport{Group: group, Intent: on.ReportedIntent,
+		Resources: map[string]*v1.ResourceStatus{resource.GetName(): status}})
 }
 
 // record prints what the cluster remembers of a leader, and what status says of it.

@@ -454,10 +454,14 @@ func (b *bench) report(t *testing.T, d *datadriven.TestData, words []string) {
 		statusFacts(t, d, r.Resources[a.Key])
 		r.Resources[a.Key].StartFailed = slices.Contains(words, "start-failed")
 	}
-	m := state.MemberOf(b.s, words[0])
+	b.send(words[0], r)
+}
+
+// send commits the report of a member.
+func (b *bench) send(node string, r *statepb.GroupReport) {
 	b.reports++
-	b.must(&statepb.Command{Request: b.reports, Change: &statepb.Command_Report{Report: &statepb.Report{Node: words[0],
-		RaftId: m.RaftId, Groups: []*statepb.GroupReport{r}}}})
+	b.must(&statepb.Command{Request: b.reports, Change: &statepb.Command_Report{Report: &statepb.Report{Node: node,
+		RaftId: state.MemberOf(b.s, node).GetRaftId(), Groups: []*statepb.GroupReport{r}}}})
 }
 
 // plan prints and applies a plan, and holds it to P1 to P4.

@@ -191,7 +191,7 @@ func NoteBallot(w *model.Instance) {
 	}
 	b.DemotedMs = 0
 	if !h.Member {
-		if w.Leads(h) { // its last report may have come just before it was lost
+		if w.Leads(h) { // before protocol 4, only a plan notes the report that came just before it was lost
 			placement.Record(w).NotePosition(h.Node, w.LeaderStatus(h).GetBid())
 		}
 		return
