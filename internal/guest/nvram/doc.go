@@ -6,4 +6,6 @@
 //	S2  a power cut at any moment leaves the state before a save, or the state after it
 //	S3  the guest gets no answer of its TPM before the volume has what the command has changed
 //	S4  nothing is saved before the guest runs, so the target of a migration writes nothing
+//	S5  variables without a header never replace ones that have it: OVMF erases it for a moment when it compacts them,
+//	    and does not recover them from that state
 package nvram

@@ -14,8 +14,7 @@ const tpm2Magic, tpm2MagicAt = "\xab\x36\x47\x23", 18
 
 // FromFiles makes a state of the files of another hypervisor, such as libvirt. Either may be empty.
 func FromFiles(variables, tpm []byte) (State, error) {
-	// The signature of a firmware volume.
-	if len(variables) > 0 && (len(variables)%blockSize != 0 || string(variables[40:44]) != "_FVH") {
+	if len(variables) > 0 && (len(variables)%blockSize != 0 || !hasFlashSignature(variables)) {
 		return State{}, errors.New("the variables are no raw image of OVMF's: convert qcow2 with qemu-img first")
 	}
 	// swtpm's header has flags for encryption at 4, and the length of the file at 6.

@@ -184,6 +184,9 @@ func (k *keeper) current() (s State, err error) {
 		if s.Variables, err = readSettled(VariablesFile); err != nil {
 			return s, err
 		}
+		if hasFlashHeader(k.saved.Variables) && !hasFlashHeader(s.Variables) { // S5
+			s.Variables = k.saved.Variables
+		}
 	}
 	if k.hasTPM {
 		s.TPM, err = os.ReadFile(tpmFile) // swtpm replaces it whole
@@ -191,8 +194,8 @@ func (k *keeper) current() (s State, err error) {
 	return s, err
 }
 
-// readSettled returns a file as it was at one moment, although QEMU may be writing it. The firmware recovers from any
-// such moment, as from a power cut.
+// readSettled returns a file as it was at one moment, although QEMU may be writing it. The firmware recovers from such
+// a moment as from a power cut, if the file has its header.
 func readSettled(file string) ([]byte, error) {
 	for {
 		first, err := os.ReadFile(file)

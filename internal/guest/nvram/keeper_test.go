@@ -165,6 +165,38 @@ func TestVariablesAreSaved(t *testing.T) {
 	}
 }
 
+// S5.
+func TestVariablesWithoutHeaderAreNotSaved(t *testing.T) {
+	// The header of OVMF's variables has 72 bytes. Its checksum follows its length.
+	whole := make([]byte, blockSize)
+	copy(whole[flashSignatureAt:], flashSignature+"\x00\x00\x00\x00\x48\x00\x03\x71")
+	for name, c := range map[string]struct {
+		at    int64
+		saves bool
+	}{
+		"a variable changes":        {200, true},
+		"the signature is erased":   {flashSignatureAt, false},
+		"the header is not yet all": {56, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			volume := emptyVolume(t)
+			must(t, Format(volume, State{Variables: whole}))
+			stop := startKeeper(t, volume, "")
+			flash, err := os.OpenFile(VariablesFile, os.O_WRONLY, 0)
+			must(t, err)
+			defer flash.Close()
+			_, err = flash.WriteAt([]byte("\xfe\xfe"), c.at)
+			must(t, err)
+			stop()
+			s, err := load(volume)
+			must(t, err)
+			if saved := !bytes.Equal(s.Variables, whole); saved != c.saves {
+				t.Errorf("saved: %v", saved)
+			}
+		})
+	}
+}
+
 // S2 and S4. The test writes swtpm's file itself, since only newer versions do so at the end.
 func TestLastSaveOfTheTPM(t *testing.T) {
 	const getPermanent = getState + "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00"
