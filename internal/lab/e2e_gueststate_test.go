@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"os/exec"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
 
 // A memory is a line of testdata/rememberer.c.
@@ -69,6 +72,25 @@ func (r rememberer) counts(node, guest string) (m memory) {
 	return m
 }
 
+// press a key of the guest on a node, and wait for a line with its answer.
+func (r rememberer) press(node, key, answer string) {
+	r.t.Helper()
+	n, err := r.rec.Plan.machine(node)
+	r.must(err)
+	console, err := qmp.Connect(r.ctx, filepath.Join(n.RunDir(), "guests/win-vm", qemu.ConsoleSocket))
+	r.must(err)
+	defer console.Close()
+	deadline, _ := r.ctx.Deadline()
+	r.must(console.SetDeadline(deadline))
+	_, err = console.Write([]byte(key))
+	r.must(err)
+	for lines := bufio.NewScanner(console); !strings.Contains(lines.Text(), answer); {
+		if !lines.Scan() {
+			r.t.Fatalf("the guest on %s has not answered the key %s: %v", node, key, lines.Err())
+		}
+	}
+}
+
 // remembers checks that a guest has booted with all that it had before.
 func (r rememberer) remembers(node string, before memory) memory {
 	r.t.Helper()
@@ -91,11 +113,16 @@ func TestGuestStateSurvives(t *testing.T) {
 	snapshot := r.counts("n1", "win-vm")
 	r.refuses("n1", "holdfast guest state reset-variables win/data.nvram", "n1 uses volume win/data.nvram")
 
-	t.Log("it migrates there and back while it writes")
+	t.Log("it stays where it is while it writes a variable, since QEMU would lose that")
+	r.refuses("n3", "holdfast group migrate win --to n2 --bandwidth 1M", "has changed its UEFI variables")
+
+	t.Log("it migrates there and back while it writes its TPM")
 	var m memory
-	for _, node := range []string{"n2", "n1"} {
-		r.says("n3", "holdfast group migrate win --to "+node)
-		if m = r.counts(node, "win-vm"); m.foundTPM != 0 {
+	for _, move := range []struct{ from, to string }{{"n1", "n2"}, {"n2", "n1"}} {
+		r.press(move.from, "r", "resting")
+		r.says("n3", "holdfast group migrate win --to "+move.to)
+		r.press(move.to, "w", ", now ")
+		if m = r.counts(move.to, "win-vm"); m.foundTPM != 0 {
 			t.Fatalf("it has rebooted: %+v", m)
 		}
 	}

@@ -136,12 +136,20 @@ func Send(
 	if err := set(); err != nil {
 		return err
 	}
+	flash, err := flashFiles(ctx, c, dir)
+	if err != nil {
+		return err
+	}
+	guarded, err := guardFlash(peer, flash, abort)
+	if err != nil {
+		return err
+	}
 	own, err := begin(ctx, c, dir)
 	if err != nil {
 		return err
 	}
 	defer own.Close()
-	pump(own, peer)
+	pump(own, guarded)
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for {

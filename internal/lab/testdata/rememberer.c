@@ -3,12 +3,13 @@
 //	v3 1, found 12 12, now 15 15.
 //
 // Those are whether the processor has x86-64-v3, and then the variable and the TPM at the boot and now.
+// After the key r it lets the variable rest, and prints "resting". After w the variable catches up, and counts on.
 #include <cpuid.h>
 #include <stdint.h>
 
 // Tables and protocols are arrays of pointers. These are the places of those that are used.
-enum { CON_OUT = 8, RUNTIME_SERVICES = 11, BOOT_SERVICES = 12 };
-enum { OUTPUT_STRING = 1, SUBMIT_COMMAND = 3, GET_VARIABLE = 9, SET_VARIABLE = 11 };
+enum { CON_IN = 6, CON_OUT = 8, RUNTIME_SERVICES = 11, BOOT_SERVICES = 12 };
+enum { READ_KEY = 1, OUTPUT_STRING = 1, SUBMIT_COMMAND = 3, GET_VARIABLE = 9, SET_VARIABLE = 11 };
 enum { CREATE_EVENT = 10, SET_TIMER = 11, WAIT_FOR_EVENT = 12, SET_WATCHDOG_TIMER = 32, LOCATE_PROTOCOL = 40 };
 
 typedef uint64_t (*function)(uint64_t, uint64_t, uint64_t, uint64_t, uint64_t);
@@ -65,7 +66,8 @@ static int has_v3(void) {
 }
 
 void start(void *image, void ***system) {
-	void **out = system[CON_OUT], **runtime = system[RUNTIME_SERVICES], **boot = system[BOOT_SERVICES];
+	void **in = system[CON_IN], **out = system[CON_OUT];
+	void **runtime = system[RUNTIME_SERVICES], **boot = system[BOOT_SERVICES];
 	void **tpm = 0, *timer;
 	uint64_t which;
 	const uint64_t timer_event = 0x80000000, periodic = 1, half_a_second = 5000000;
@@ -75,18 +77,27 @@ void start(void *image, void ***system) {
 	CALL(boot, SET_TIMER, timer, periodic, half_a_second, 0, 0);
 	submit(tpm, nv_define); // it fails from the second boot on
 	const uint32_t found_variable = variable(runtime), found_tpm = submit(tpm, nv_read);
-	for (;;) {
-		uint32_t next = variable(runtime) + 1;
-		CALL(runtime, SET_VARIABLE, u"Count", vendor, NONVOLATILE_AND_VISIBLE, sizeof next, &next);
+	struct { uint16_t scan_code, character; } key;
+	uint16_t mode = 'w';
+	for (uint32_t behind = 1;; behind++) {
+		CALL(boot, WAIT_FOR_EVENT, 1, &timer, &which, 0, 0);
+		while (!CALL(in, READ_KEY, in, &key, 0, 0, 0))
+			mode = key.character;
 		*(uint32_t *)(nv_write + VALUE_IN_WRITE) = submit(tpm, nv_read) + 1;
 		submit(tpm, nv_write);
+		if (mode == 'r') {
+			CALL(out, OUTPUT_STRING, out, u"resting\r\n", 0, 0, 0);
+			continue;
+		}
+		uint32_t next = variable(runtime) + behind;
+		CALL(runtime, SET_VARIABLE, u"Count", vendor, NONVOLATILE_AND_VISIBLE, sizeof next, &next);
+		behind = 0;
 		print(out, u"v3 ", has_v3());
 		print(out, u", found ", found_variable);
 		print(out, u" ", found_tpm);
 		print(out, u", now ", variable(runtime));
 		print(out, u" ", submit(tpm, nv_read));
 		CALL(out, OUTPUT_STRING, out, u".\r\n", 0, 0, 0);
-		CALL(boot, WAIT_FOR_EVENT, 1, &timer, &which, 0, 0);
 	}
 }
 
