@@ -28,10 +28,20 @@ func (s fsSite) on(node, name string) string {
 	return s.fs.through(node, filepath.Join(s.fs.point(), name))
 }
 
+// bash runs a script on a node. The test ends if its time is over, since that tells nothing about the script.
+func (s fsSite) bash(node, script string) ([]byte, error) {
+	s.t.Helper()
+	out, err := s.Output(s.ctx, node, "bash", "-ec", script)
+	if errors.Is(err, context.DeadlineExceeded) {
+		s.must(err)
+	}
+	return out, err
+}
+
 // sh runs a script in a node's mount, and returns what it has printed.
 func (s fsSite) sh(node, script string) string {
 	s.t.Helper()
-	out, err := s.Output(s.ctx, node, "bash", "-ec", "cd "+s.fs.point()+"\n"+script)
+	out, err := s.bash(node, "cd "+s.fs.point()+"\n"+script)
 	if err != nil {
 		s.t.Errorf("%s on %s: %v\n%s", script, node, err, out)
 	}
@@ -41,7 +51,7 @@ func (s fsSite) sh(node, script string) string {
 // refused runs a command on a node that has to fail with these words.
 func (s fsSite) refused(node, words, script string) {
 	s.t.Helper()
-	out, err := s.Output(s.ctx, node, "bash", "-ec", script)
+	out, err := s.bash(node, script)
 	if err == nil || !strings.Contains(string(out)+err.Error(), words) {
 		s.t.Errorf("%s on %s does not fail with %q: %v\n%s", script, node, words, err, out)
 	}
@@ -49,7 +59,7 @@ func (s fsSite) refused(node, words, script string) {
 
 func (s fsSite) holdfast(node, args string) string {
 	s.t.Helper()
-	out, err := s.Output(s.ctx, node, "bash", "-ec", s.rec.Binary+" "+args)
+	out, err := s.bash(node, s.rec.Binary+" "+args)
 	if err != nil {
 		s.t.Fatalf("holdfast %s on %s: %v\n%s", args, node, err, out)
 	}

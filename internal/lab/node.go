@@ -407,6 +407,9 @@ func (l *Lab) Output(ctx context.Context, name string, argv ...string) ([]byte, 
 		return nil, err
 	}
 	if err := cmd.Wait(); err != nil {
+		if ctx.Err() != nil { // else it would only say "signal: killed"
+			err = fmt.Errorf("%w (%w)", ctx.Err(), err)
+		}
 		return out.Bytes(), fmt.Errorf("%v on %s: %w: %s", argv, name, err, out.Bytes())
 	}
 	return out.Bytes(), nil
