@@ -3783,7 +3783,7 @@ components:
             type: string
           type: array
         dragPriority:
-          description: 'Higher numbers may displace lower ones: drag groups that they depend on along and take the capacity of others. 0: none, displaces nobody.'
+          description: 'Higher numbers may displace lower ones: drag groups that they depend on along and take the capacity of others. 0: it displaces only a parent that gives way to it.'
           type: integer
         evacuate:
           description: Moves when its node is stopped or frozen with evacuation.

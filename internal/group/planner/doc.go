@@ -73,8 +73,9 @@
 //	P13 startsAfter delays a start or a stop only while agents are at work on the other group, and prefersNodeOf only
 //	    ranks nodes: neither keeps a group down, takes one offline, or brings one to a node that is not eligible
 //	    (hints.go)
-//	P14 groups that compete for room come to rest: a group pushes off only those that it outranks, and a group leaves
-//	    the same node at most twice for one that gains nothing by it (placement/displace.go, model/madeway.go)
+//	P14 groups that compete for room come to rest: a group pushes off only those that it outranks, and parents that
+//	    give way to it. A group leaves the same node at most twice for one that gains nothing by it
+//	    (placement/displace.go, model/madeway.go)
 //
 // Each of its parts imports only those before it: model, placement, orders, election, refusal and migration. This
 // package has the phases of a pass, and the explanations and simulations.

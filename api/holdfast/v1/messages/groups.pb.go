@@ -2093,7 +2093,7 @@ type Group struct {
 	// Delay between a fault and its automatic clearing. 0s: at once.
 	AutoClearInterval *durationpb.Duration `protobuf:"bytes,32,opt,name=auto_clear_interval,json=autoClearInterval,proto3" json:"auto_clear_interval,omitempty"`
 	Failback          Failback             `protobuf:"varint,33,opt,name=failback,proto3,enum=holdfast.v1.Failback" json:"failback,omitempty"`
-	// Higher numbers may displace lower ones: drag groups that they depend on along and take the capacity of others. 0: none, displaces nobody.
+	// Higher numbers may displace lower ones: drag groups that they depend on along and take the capacity of others. 0: it displaces only a parent that gives way to it.
 	DragPriority uint32 `protobuf:"varint,34,opt,name=drag_priority,json=dragPriority,proto3" json:"drag_priority,omitempty"`
 	// Triggers that are run, see docs/reference/triggers.md.
 	TriggersEnabled []string `protobuf:"bytes,35,rep,name=triggers_enabled,json=triggersEnabled,proto3" json:"triggers_enabled,omitempty"`
