@@ -62,9 +62,14 @@ func (d *volumeDemo) holdfast(args ...string) error {
 	return d.command(d.self, args...)
 }
 
-func (d *volumeDemo) command(name string, args ...string) error {
+func (d *volumeDemo) prepare(name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(d.ctx, name, args...)
 	cmd.Env = append(os.Environ(), "HOLDFAST_API="+d.path("run/api.sock"))
+	return cmd
+}
+
+func (d *volumeDemo) command(name string, args ...string) error {
+	cmd := d.prepare(name, args...)
 	cmd.Stdout, cmd.Stderr = d.w, d.w
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s %s: %w", filepath.Base(name), strings.Join(args, " "), err)
@@ -116,7 +121,7 @@ func (d *volumeDemo) show() error {
 		if err := d.kill(name); err != nil {
 			return err
 		}
-		if err := load.more(10); err != nil {
+		if err := errors.Join(load.more(10), d.awaitVold()); err != nil {
 			return err
 		}
 		fmt.Fprintf(d.w, "%s killed: no error; the slowest file took %v\n", name, load.slowest().Round(time.Millisecond))
@@ -139,7 +144,7 @@ func (d *volumeDemo) show() error {
 		return err
 	}
 	for _, name := range []string{"iod", "vold"} {
-		if err := errors.Join(d.kill(name), load.more(2)); err != nil {
+		if err := errors.Join(d.kill(name), load.more(2), d.awaitVold()); err != nil {
 			return err
 		}
 	}
@@ -184,8 +189,13 @@ func (d *volumeDemo) start() error {
 		_ = daemon.Process.Signal(unix.SIGINT)
 		return daemon.Wait()
 	})
+	return d.awaitVold()
+}
+
+// awaitVold returns when it answers. Files are written without it, so they don't tell whether it is back.
+func (d *volumeDemo) awaitVold() error {
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		if _, err := os.Stat(d.path("run/vold.sock")); err == nil {
+		if d.prepare(d.self, "task", "list").Run() == nil {
 			return nil
 		}
 		if time.Now().After(end) || d.ctx.Err() != nil {
