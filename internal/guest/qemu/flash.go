@@ -18,7 +18,7 @@ import (
 // boot. Then its firmware stops reading at the gap, and drops each variable that came later.
 
 var errVariablesChanged = errors.New("the guest has changed its UEFI variables during the migration, and QEMU would " +
-	"lose that change: migrate it again, or use holdfast group switch")
+	"lose that change: migrate it again, or switch its group")
 
 // flashFiles are those in which a QEMU that works in dir keeps UEFI variables. An overlay does not count: that guest
 // loses its variables anyway.

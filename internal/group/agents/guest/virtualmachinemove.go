@@ -96,8 +96,11 @@ func (m machine) send(ctx context.Context, call agent.Call) agent.Result {
 		m.Note("migrate", err.Error())
 		err = fmt.Errorf("the stream to %s has broken", call.Peer)
 	}
+	if err != nil && last.Total > 0 {
+		err = fmt.Errorf("%w (%s)", err, last)
+	}
 	if err != nil {
-		return host.Failed(fmt.Errorf("%w (%s)", err, last))
+		return host.Failed(err)
 	}
 	return agent.Result{Held: true}
 }
