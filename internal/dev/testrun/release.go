@@ -172,7 +172,7 @@ func clusterSuites() []suite {
 			name: "race-rest", area: "code", about: "the race detector, where make test-system does without it",
 			root: true, needs: forSystem,
 			actions: []action{provideNewestPostgres, fetchKernels, raceIod},
-			tests:   &goTests{build: build{race: true}, picks: isRacedLast, atOnce: waiting},
+			tests:   &goTests{build: build{race: true}, picks: isRacedLast, atOnce: waiting, limit: time.Hour},
 		},
 		lab("fs-faults", "fs", "overlapping faults under a cluster file system", "long",
 			named(labDir, "TestClusterFSFaults"), setting("fs-rounds", "ROUNDS", "200"), first),
