@@ -53,8 +53,9 @@ type site struct {
 	ctx     context.Context
 }
 
-// giveUpAfter ends a test that is stuck. It judges no speed: on a busy machine the longest tests need half of it.
-const giveUpAfter = 6 * time.Minute
+// giveUpAfter ends a test that is stuck. It judges no speed: the longest tests need three minutes, and several times
+// that on a host whose other guests are busy.
+const giveUpAfter = 12 * time.Minute
 
 // newSite makes a lab and waits until its service answers.
 func newSite(t *testing.T, o Options) *site {
