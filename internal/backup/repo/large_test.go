@@ -3,6 +3,7 @@ package repo
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -77,23 +78,36 @@ func (noise) ReadAt(b []byte, at int64) (int, error) {
 	return rand.NewChaCha8(seed).Read(b)
 }
 
+// writtenNoise can be read only where it was written. A backup that reads more would go on until the disk is full.
+type writtenNoise struct{ spans block.Spans }
+
+func (w writtenNoise) ReadAt(b []byte, at int64) (int, error) {
+	if !touches(w.spans, at, at+int64(len(b))) {
+		return 0, errors.New("nothing has changed there, so this backup is no increment")
+	}
+	return noise{}.ReadAt(b, at)
+}
+
 // BenchmarkIncrement follows 100 MiB of scattered writes of 8 KiB, at multiples of 4 KiB, to a full volume.
 func BenchmarkIncrement(b *testing.B) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(MemoryGoal))
 	for _, tebibytes := range []int64{1, 16} {
 		b.Run(fmt.Sprint(tebibytes, "TiB"), func(b *testing.B) {
 			size, random := tebibytes<<40, rand.New(rand.NewPCG(1, 1))
-			var writes []block.Span
-			for range 12800 {
+			// By chance the root may get a pack of its own. That counts as sparse, so the backup looks at the first
+			// leaf. A write there makes the nodes above it exist.
+			writes := []block.Span{{From: 0, To: 2 * pageSize}}
+			for len(writes) < 12800 {
 				at := random.Int64N(size/pageSize-1) * pageSize
 				writes = append(writes, block.Span{From: at, To: at + 2*pageSize})
 			}
 			spans, s := block.Joined(writes), pretended{store.Dir{Path: b.TempDir()}, uint32(size / fullPack)}
 			r := newRepository(b, s, 0, Options{})
 			pretendFull(b.Context(), r, s, spans)
-			source := Source{Volume: Volume{Name: "data", Size: size}, Data: noise{}, Since: func(string) Diff {
+			source := Source{Volume: Volume{Name: "data", Size: size}, Data: writtenNoise{spans}}
+			source.Since = func(string) Diff {
 				return func(int64) (block.Spans, int64, error) { return spans, 0, nil }
-			}}
+			}
 			debug.FreeOSMemory()
 			must(0, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // forget the peak so far
 			b.ResetTimer()
