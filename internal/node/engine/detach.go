@@ -106,6 +106,11 @@ func (e *Engine) takenUp() bool {
 	return e.groups.leased || len(state.DetachedOn(e.s, e.node)) == 0
 }
 
+// agentsWaitForLease: the state counts groups as running here, and guard knows of none. The agents would take the
+// state's word, and ask guard to protect them. Without a lease guard answers that by stopping everything, so the node
+// would be evicted before it can report, each time that it joins. Meanwhile nobody else starts these groups (state S7).
+func (e *Engine) agentsWaitForLease() bool { return e.guard.lease.GetStopped() && !e.takenUp() }
+
 // resetOn has guard carry out a fail-fast of this incarnation.
 func (e *Engine) resetOn() {
 	g := &e.guard

@@ -192,7 +192,7 @@ func (e *Engine) desire() {
 		return // a state from before may say that things run which have been moved since
 	}
 	m := e.self()
-	if m != nil && !g.met && !e.ofThisBoot(m) {
+	if m != nil && !g.met && (!e.ofThisBoot(m) || e.agentsWaitForLease()) {
 		return
 	}
 	from := desiredFrom{valid: true, planRevision: e.s.GetPlanRevision(), incarnation: m.GetRaftId(), mayAct: e.MayAct()}
