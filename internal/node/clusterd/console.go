@@ -94,14 +94,17 @@ func (n *node) keepHistory(ctx context.Context) {
 		}
 		began := time.Now()
 		points, err := m.Points(ctx)
+		n.sampling.Lock()
 		select {
 		case <-n.done: // it may have forgotten its directory meanwhile
+			n.sampling.Unlock()
 			return
 		default:
 		}
 		if err == nil {
 			err = w.Add(began, points)
 		}
+		n.sampling.Unlock()
 		if err != nil && !failing {
 			n.log.Warn("the history of metrics has a gap", "error", err)
 		}

@@ -5,6 +5,8 @@ package clusterd
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +15,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/consensus"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/logstore"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
@@ -287,6 +290,33 @@ func TestFullDiskEndsTheNodeThroughGuard(t *testing.T) {
 		err := <-b.result
 		if !errors.Is(err, ErrGivenUp) || Status(err) != StatusGivenUp || !strings.Contains(err.Error(), "no space left") {
 			t.Errorf("ended with %v, status %d", err, Status(err))
+		}
+	})
+}
+
+// The first sample of the history, or a new certificate, may be on its way to the disk when the cluster is destroyed.
+func TestDestroyedNodeWipesAfterTheLastWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.cancel()
+		g := b.guardComes()
+		time.Sleep(time.Second)
+		b.post(func() {
+			b.background(func() {
+				<-b.done
+				if err := os.Mkdir(filepath.Join(b.id.Dir, identity.DirHistory), 0o700); err != nil {
+					t.Error(err)
+				}
+			})
+			b.destroyOn(&statepb.State{Destroyed: true})
+		})
+		synctest.Wait()
+		g.answer("")
+		if err := <-b.result; err != nil {
+			t.Fatal(err)
+		}
+		if left, err := os.ReadDir(b.id.Dir); err != nil || len(left) > 0 {
+			t.Errorf("left: %v, %v", left, err)
 		}
 	})
 }

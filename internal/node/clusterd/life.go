@@ -149,8 +149,10 @@ func (n *node) destroyOn(s *statepb.State) {
 	n.giveUp("the cluster was destroyed")
 }
 
-// wiped forgets the cluster, once guard has ended.
+// wiped forgets the cluster, once guard and the loop have ended.
 func (n *node) wiped() error {
+	n.sampling.Lock()
+	defer n.sampling.Unlock()
 	if n.notifying.log != nil {
 		n.notifying.log.Close()
 		n.notifying.decisions.Close()

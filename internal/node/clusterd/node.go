@@ -89,6 +89,8 @@ type node struct {
 	done chan struct{} // closed by quit
 	once sync.Once
 	wg   sync.WaitGroup
+	// sampling is held while the history of metrics is written, by a goroutine that wg does not wait for.
+	sampling sync.Mutex
 
 	// Clocks and the way to guard, replaced in tests.
 	now     func() time.Duration
@@ -178,8 +180,18 @@ func (n *node) quit() { n.once.Do(func() { close(n.done) }) }
 
 func (n *node) background(f func()) { n.wg.Go(f) }
 
-// run is the loop. It returns when this node has ended or ctx has.
+// run returns when this node has ended or ctx has.
 func (n *node) run(ctx context.Context) error {
+	n.loop(ctx)
+	if !n.finished {
+		n.log.Info("clusterd exits on request; services keep running")
+		return nil
+	}
+	return n.outcome()
+}
+
+// loop returns only after the work in the background has ended.
+func (n *node) loop(ctx context.Context) {
 	defer n.wg.Wait()
 	defer n.closePoints()
 	defer n.quit()
@@ -219,11 +231,9 @@ func (n *node) run(ctx context.Context) error {
 		case <-timer.C:
 			n.tick()
 		case <-ctx.Done():
-			n.log.Info("clusterd exits on request; services keep running")
-			return nil
+			return
 		}
 	}
-	return n.outcome()
 }
 
 // untilWake is at least a millisecond: a core that wants its tick at once must
