@@ -54,8 +54,8 @@ type Node struct {
 	ChangePoints func(context.Context, *v1.ChangeQuorumRequest) error
 }
 
-// Limits for a call, and for one of a daemon that may not be there.
-const callLimit, glanceLimit = 30 * time.Second, time.Second
+// callLimit is how long an answer may take.
+const callLimit = 30 * time.Second
 
 // Run a set-up, or the rest of one that was interrupted.
 func Run(ctx context.Context, a *Terminal, o Options) error {
@@ -130,7 +130,9 @@ func planSetup(ctx context.Context, a *Terminal, f *setup.File, o Options) (*set
 	}
 	known := setup.Known{}
 	if f.Own != nil {
-		known = knownOf(ctx, c)
+		if known, err = knownOf(ctx, c); err != nil {
+			return nil, err
+		}
 	}
 	plan, faults := f.Check(known)
 	if len(faults) > 0 {
@@ -145,17 +147,22 @@ func planSetup(ctx context.Context, a *Terminal, f *setup.File, o Options) (*set
 	return s, s.checkMachine(ctx)
 }
 
-// knownOf the node, if it answers.
-func knownOf(ctx context.Context, c *Node) (k setup.Known) {
-	ctx, cancel := context.WithTimeout(ctx, glanceLimit)
-	defer cancel()
-	if m, err := operation.Ask[v1.ExportResponse](ctx, c.Ask, &v1.ExportRequest{}); err == nil {
-		k.Configuration = m.GetConfiguration()
+// knownOf the node. One that does not run, or has yet to join, knows nothing. One that fails to answer is an error:
+// the plan would do again what is done.
+func knownOf(ctx context.Context, c *Node) (setup.Known, error) {
+	var quorum *v1.ShowQuorumResponse
+	exported, err := operation.Ask[v1.ExportResponse](ctx, c.Ask, &v1.ExportRequest{})
+	if err == nil {
+		quorum, err = operation.Ask[v1.ShowQuorumResponse](ctx, c.Ask, &v1.ShowQuorumRequest{})
 	}
-	if m, err := operation.Ask[v1.ShowQuorumResponse](ctx, c.Ask, &v1.ShowQuorumRequest{}); err == nil {
-		k.Points = append(named.Names(m.GetWanted()), pointNames(m.GetPoints())...)
+	if code := codeOf(err); code == errcode.Unreachable || code == errcode.Conflict {
+		return setup.Known{}, nil
 	}
-	return k
+	if err != nil {
+		return setup.Known{}, err
+	}
+	points := append(named.Names(quorum.GetWanted()), pointNames(quorum.GetPoints())...)
+	return setup.Known{Configuration: exported.GetConfiguration(), Points: points}, nil
 }
 
 func pointNames(list []*v1.PointInfo) (names []string) {

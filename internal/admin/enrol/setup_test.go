@@ -4,11 +4,15 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/failure"
@@ -60,5 +64,39 @@ func TestSetupStartsTheUnit(t *testing.T) {
 				t.Errorf("printed %q, systemctl was asked %q", out.String(), asked)
 			}
 		})
+	}
+}
+
+// A busy node must not look like one without a cluster: set-up would ask for tokens that are used up.
+func TestKnownOfASlowNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := &Node{Ask: func(ctx context.Context, _, answer proto.Message) error {
+			select {
+			case <-time.After(3 * time.Second):
+			case <-ctx.Done():
+				return &failure.Error{Code: errcode.Unknown}
+			}
+			if quorum, ok := answer.(*v1.ShowQuorumResponse); ok {
+				quorum.Points = []*v1.PointInfo{{Point: &v1.CoordinationPoint{Name: "arb1"}}}
+			}
+			return nil
+		}}
+		known, err := knownOf(t.Context(), slow)
+		if err != nil || !slices.Equal(known.Points, []string{"arb1"}) {
+			t.Errorf("points %v, error %v", known.Points, err)
+		}
+	})
+}
+
+func TestKnownOfANodeThatFails(t *testing.T) {
+	for code, isError := range map[string]bool{
+		errcode.Unreachable: false, errcode.Conflict: false, errcode.Unknown: true, errcode.Internal: true,
+	} {
+		failing := &Node{Ask: func(context.Context, proto.Message, proto.Message) error {
+			return &failure.Error{Code: code}
+		}}
+		if _, err := knownOf(t.Context(), failing); (err != nil) != isError {
+			t.Errorf("%s: error %v", code, err)
+		}
 	}
 }

@@ -344,7 +344,11 @@ func writeSecret(file, text string) error {
 }
 
 func (s *setupRun) addPoints(ctx context.Context) error {
-	have := knownOf(ctx, s.c).Points
+	known, err := knownOf(ctx, s.c)
+	if err != nil {
+		return err
+	}
+	have := known.Points
 	add := slices.DeleteFunc(slices.Clone(s.NewPoints),
 		func(p *v1.PointSpec) bool { return slices.Contains(have, p.GetName()) })
 	if len(add) == 0 {
