@@ -141,7 +141,8 @@ func (d *webDemo) show(ctx context.Context) error {
 	}
 	var o Outage
 	if err := within(ctx, outageLimit, "recovery", func(ctx context.Context) error {
-		o, err = prober.AwaitOutage(ctx, fault, steadyTime)
+		// Without root, killing takes a while, in which the node may fail one probe and answer the next.
+		o, err = prober.AwaitMove(ctx, fault, []string{active}, steadyTime)
 		return err
 	}); err != nil {
 		return err
