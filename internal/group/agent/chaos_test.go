@@ -28,6 +28,7 @@ func TestChaos(t *testing.T) {
 			w.randomStep(t)
 		}
 		w.mend()
+		w.checkOutlived(t)
 		w.converge(t, v1.Want_WANT_OFFLINE)
 		w.converge(t, v1.Want_WANT_ONLINE)
 		w.converge(t, v1.Want_WANT_OFFLINE)
@@ -184,6 +185,11 @@ func (w *world) randomStep(t *rapid.T) {
 			w.set(th, false)
 		}
 		w.stopped("no quorum")
+		for _, r := range g.Config.Resources {
+			if rapid.Bool().Draw(t, "stays up") {
+				w.set(w.thing(g.Config.Name, r.Name), true)
+			}
+		}
 		for i := range w.desired.Groups {
 			w.voided[w.desired.Groups[i].Config.Name] = w.desired.Groups[i].Intent
 		}
@@ -287,6 +293,19 @@ func (w *world) mend() {
 	}
 	w.desire()
 	w.advance(2 * time.Minute)
+}
+
+// checkOutlived is A11. The planner gives no new order while a resource waits to go offline, so none may wait for one
+// that is at rest.
+func (w *world) checkOutlived(t *rapid.T) {
+	for _, g := range w.desired.Groups {
+		for _, x := range w.r.groups[g.Config.Name].resources {
+			above := x.leavesAfter()
+			if x.outlived() && above != nil && above.settled() && above.want == v1.Want_WANT_NOTHING {
+				t.Fatalf("%s.%s waits for %s, which nobody takes offline\n%s", g.Config.Name, x.name, above.name, w.trace)
+			}
+		}
+	}
 }
 
 // converge orders everything online or offline and checks that it gets there, in fact and in the reports.

@@ -105,7 +105,7 @@ func (x *resource) propagates() bool {
 // refresh works out what is wanted of it. What can't have all that it requires goes offline: a fault takes along
 // everything above it.
 func (x *resource) refresh() {
-	x.stale = x.stale || x.deadMount()
+	x.stale = x.stale || x.deadMount() || x.holdsOutlived()
 	x.want, x.pulledBy = x.orderedWant(), ""
 	if x.want != v1.Want_WANT_ONLINE {
 		return
@@ -141,6 +141,18 @@ func (x *resource) deadMount() bool {
 			strings.HasPrefix(x.attributes["BlockDevice"], "/dev/holdfast/"+n.attributes["DiskGroup"]+"/")
 	}
 	return x.config.GetType() == "Mount" && x.settled() && x.state == online && slices.ContainsFunc(x.needs, gone)
+}
+
+// holdsOutlived: it is up, by itself perhaps, and keeps something that has outlived guard's stop from going offline. No
+// order comes while that one waits, so it has to go the same way (A11).
+func (x *resource) holdsOutlived() bool {
+	if !x.settled() || x.state != online || !x.stoppable() {
+		return false
+	}
+	leansOnOutlived := func(q quorum) bool {
+		return q.ready() < q.count && slices.ContainsFunc(q.of, (*resource).outlived)
+	}
+	return slices.ContainsFunc(x.needs, (*resource).outlived) || slices.ContainsFunc(x.quorums, leansOnOutlived)
 }
 
 // pull: it can't be online without by.

@@ -54,7 +54,7 @@
 //	    that moves, migrate is called once by an order, and receive where it has come (migrate.go)
 //	    A copy that is handed over runs only by receive, and online is not called by an order whose receive has failed
 //	A11 what is still up though guard has stopped everything, a mounted file system say, is taken offline without an order, in any
-//	    later incarnation too, and what it requires is not started before
+//	    later incarnation too, and so is what has come up on it since; what it requires is not started before
 //	A12 a resource of type Leader and the resource that it promotes never have calls under way at once, but for
 //	    close; a bid names a ballot only if its monitor began while that was open (lead.go)
 package agent

@@ -118,7 +118,8 @@ type resource struct {
 	leftover bool
 	// stopped is why guard stopped it; the next probe that finds it offline says so.
 	stopped string
-	// stale: it ran when guard stopped everything, or without its disk group, and has not been found offline since.
+	// stale: it ran when guard stopped everything, without its disk group, or on something stale. It has not been found
+	// offline since.
 	stale bool
 	// traces: something of it was found or started with its attributes, and nobody has seen it gone since.
 	traces bool
