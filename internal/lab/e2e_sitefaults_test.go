@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -57,6 +58,9 @@ func TestSiteFaults(t *testing.T) {
 	}
 	for seed := range testkit.Seeds(1, 1) {
 		b := newTakeoverBench(l, seed)
+		if err := pauseWithoutArbiter(t.Context(), b, *siteRounds/10); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
 		commits, err := b.run(t.Context(), slices.Clone(takeoverFaults), *siteRounds, say)
 		var report strings.Builder
 		if err = errors.Join(err, b.report(&report, commits)); err != nil {
@@ -64,6 +68,19 @@ func TestSiteFaults(t *testing.T) {
 		}
 		t.Logf("seed %d:\n%sPower cuts have taken %d blocks back.", seed, &report, disks.lostBlocks())
 	}
+}
+
+// pauseWithoutArbiter is a pair of faults that chance picks too seldom. The other site can't take over, so the paused
+// nodes lose their leases, get them back, and have to start the database among what is left of it.
+func pauseWithoutArbiter(ctx context.Context, b *takeoverBench, rounds int) error {
+	named := func(name string) takeoverFault {
+		return takeoverFaults[slices.IndexFunc(takeoverFaults, func(f takeoverFault) bool { return f.name == name })]
+	}
+	err := b.whole(ctx)
+	for round := 0; round < rounds && err == nil; round++ {
+		_, err = b.round(ctx, named("arbiter"), named("paused"))
+	}
+	return err
 }
 
 // moveAway plugs some nodes into bridges of their own. A wire with a delay joins each to the bridge of its link.
