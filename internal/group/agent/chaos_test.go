@@ -302,7 +302,8 @@ func (w *world) checkOutlived(t *rapid.T) {
 		for _, x := range w.r.groups[g.Config.Name].resources {
 			above := x.leavesAfter()
 			if x.outlived() && above != nil && above.settled() && above.want == v1.Want_WANT_NOTHING {
-				t.Fatalf("%s.%s waits for %s, which nobody takes offline\n%s", g.Config.Name, x.name, above.name, w.trace)
+				t.Fatalf("%s.%s waits for %s, which nobody takes offline\n%s",
+					g.Config.Name, x.name, above.name, w.trace)
 			}
 		}
 	}
