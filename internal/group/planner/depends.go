@@ -50,7 +50,7 @@ func givenUp(w *model.Instance, sp *model.Spot, depth int) string {
 func hopeless(w *model.Instance, depth int) (why string) {
 	h := w.Home()
 	switch {
-	case h != nil && w.Book.GetOnline():
+	case h != nil && w.IsUp(h):
 		return w.Config.GetName() + " is online on " + h.Node
 	case w.Frozen() != "":
 		return w.Frozen()

@@ -59,8 +59,9 @@
 //	P6  within one failover episode (until the group is online, or an administrator orders it online, or clears its faults
 //	    by an attribute of the group) a node is tried once, and the same node again only as often as onlineRetryLimit says
 //	P7  every order comes with a decision that says why, and every operation ends with a sentence
-//	P8  a group is ordered to a node only where the groups that it depends on are online as the dependency says, or gone
-//	    (depends.go); a group that others require firmly goes offline after them, frozen ones excepted
+//	P8  a group is ordered to a node only where the groups that it depends on are online as the dependency says, with
+//	    all their resources, or gone (depends.go); a group that others require firmly goes offline after them, frozen
+//	    ones excepted
 //	P9  no group is ordered to a node where its load or its prerequisites, with those of all that are there or on their
 //	    way, are more than the node has to give
 //	P10 a leader group is ordered to a node where it does not lead only by a ballot that opened when all nodes were

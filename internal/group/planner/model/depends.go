@@ -133,15 +133,35 @@ func (w *Instance) Stays(h *Spot) bool {
 	return h != nil && h.Member && h.Fence == nil && w.Book.GetParting() == ""
 }
 
+// IsUp: the instance has come online on h, and still is. The notebook alone does not tell: it says online until the
+// instance gets another order, also while guard has stopped it or a resource restarts.
+func (w *Instance) IsUp(h *Spot) bool {
+	if !w.Book.GetOnline() || len(h.Stuck)+len(h.Waiting) > 0 {
+		return false
+	}
+	for i := range w.Resources {
+		if w.Expected(h, i) && !serves(w.Status(h, i)) {
+			return false
+		}
+	}
+	return true
+}
+
+// serves: the resource is online and stays so. A guest that migrates does.
+func serves(st *v1.ResourceStatus) bool {
+	return st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE &&
+		(Idle(st) || st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING)
+}
+
 // Held: a child is online, or about to be, where the parent needs it on node.
 // ready: it must be completely online. without, if not nil, does not count.
 func (d Dependency) Held(node string, ready bool, without *Instance) bool {
 	for _, c := range d.Child.Instances {
 		h := c.Home()
-		if c == without || !c.Stays(h) || ready && !c.Book.GetOnline() {
+		if c == without || !c.Stays(h) {
 			continue
 		}
-		if d.Matches(h.Node, node) {
+		if d.Matches(h.Node, node) && (!ready || c.IsUp(h)) {
 			return true
 		}
 	}
