@@ -323,7 +323,7 @@ func (r *Runtime) begin(x *resource, p *pool, e EntryPoint, now time.Duration) {
 		if x.periodic() {
 			c.Deep = x.deepens()
 		}
-		c.MayRepair = r.mayRepair(x)
+		c.MayRepair, c.Stopped = r.mayRepair(x), x.stale
 		c.Awaited = x.awaited() || x.unreceived()
 		x.asked = x.wantsWatch()
 		c.Watch, c.DiskGroups = x.asked, x.g.diskGroups()

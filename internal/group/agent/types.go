@@ -186,6 +186,9 @@ type Call struct {
 	// MayRepair, of a monitor: the resource is online and shall stay so, and nothing forbids acting on it. The agent
 	// may restart a part of it.
 	MayRepair bool
+	// Stopped, of a monitor: it ran when guard stopped everything, and has not been found offline since. An agent that
+	// finds it offline now gives up what would bring it back by itself.
+	Stopped bool
 	// Awaited, of a monitor: it may come from another node, or has come and is yet to be received.
 	Awaited bool
 	// DiskGroups, of a monitor, are those that the group is believed to have imported on this node.

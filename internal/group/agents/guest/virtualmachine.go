@@ -266,7 +266,11 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 	m.adopt(ctx)
 	main := m.Record().Main
 	if !main.Alive() {
-		return m.ended(ctx)
+		r := m.ended(ctx)
+		if call.Stopped && r.State == v1.ResourceState_RESOURCE_STATE_OFFLINE {
+			storage.Abandon(m.Host, m.asItRuns().config.Attached())
+		}
+		return r
 	}
 	processes := []host.Process{main}
 	if keeper := m.keeper(); keeper.Alive() {

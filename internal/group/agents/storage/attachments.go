@@ -17,16 +17,17 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
-// A master takes the volumes of a lost node away. When all nodes lose their power, no master sees that, and the volumes
-// still belong to their last users. So each node notes what it attaches for resources, and gives it up after a reboot.
+// A master takes the volumes of a lost node away. When all nodes lose their power or their quorum, no master sees that,
+// and the volumes still belong to their last users. So each node notes what it attaches for resources, and gives it up
+// after a reboot or after guard's stop.
 
 const (
-	// releasePatience is how long a node takes to give up a volume of its last boot, and how long others wait for that.
+	// releasePatience is how long a node takes to give up an abandoned volume, and how long others wait for that.
 	releasePatience = 10 * time.Second
 	attachAgain     = 100 * time.Millisecond
 )
 
-// attachments has two notes for each volume. One whose note in the run directory is gone is of an earlier boot.
+// attachments has two notes for each volume. One whose note in the run directory is gone is abandoned.
 type attachments struct {
 	// mu keeps a resource from attaching a volume while that is given up.
 	mu                sync.Mutex
@@ -63,17 +64,17 @@ func (a *attachments) forget(volume string) {
 	_ = os.Remove(filepath.Join(a.thisBoot, host.FileName(volume)))
 }
 
-func (a *attachments) isOfEarlierBoot(volume string) bool {
+func (a *attachments) isAbandoned(volume string) bool {
 	return !host.Missing(filepath.Join(a.durable, host.FileName(volume))) &&
 		host.Missing(filepath.Join(a.thisBoot, host.FileName(volume)))
 }
 
-func (a *attachments) ofEarlierBoots() (volumes []string) {
+func (a *attachments) abandoned() (volumes []string) {
 	notes, _ := os.ReadDir(a.durable) // there is none before the first attachment
 	for _, n := range notes {
 		text, err := os.ReadFile(filepath.Join(a.durable, n.Name()))
 		volume := strings.TrimSpace(string(text))
-		if err == nil && a.isOfEarlierBoot(volume) {
+		if err == nil && a.isAbandoned(volume) {
 			volumes = append(volumes, volume)
 		}
 	}
@@ -113,13 +114,22 @@ func Detach(ctx context.Context, h *host.Host, volume string, force bool) error 
 	return nil
 }
 
-// releaseEarlierBoots gives up, in the background, the volumes that resources had attached before the node's reboot.
+// Abandon the volumes of a resource that guard has stopped. vold would bring their devices back with the next lease,
+// and no other node could attach them.
+func Abandon(h *host.Host, volumes []string) {
+	for _, volume := range volumes {
+		_ = os.Remove(filepath.Join(attachmentLists.Of(h).thisBoot, host.FileName(volume))) // it may be detached
+	}
+	releaseAbandoned(h)
+}
+
+// releaseAbandoned gives up, in the background, the volumes that no resource uses any more.
 // Each monitor of CVMCluster tries again.
-func releaseEarlierBoots(h *host.Host) {
-	for _, volume := range attachmentLists.Of(h).ofEarlierBoots() {
+func releaseAbandoned(h *host.Host) {
+	for _, volume := range attachmentLists.Of(h).abandoned() {
 		h.Go(func() {
 			if err := release(h, volume); err != nil && h.Context().Err() == nil {
-				h.Log.Warn("the node still has a volume of its last boot", "volume", volume, "error", err)
+				h.Log.Warn("the node still has a volume that no resource uses", "volume", volume, "error", err)
 			}
 		})
 	}
@@ -130,7 +140,7 @@ func release(h *host.Host, volume string) error {
 	defer cancel()
 	attachmentLists.Of(h).mu.Lock()
 	defer attachmentLists.Of(h).mu.Unlock()
-	if !attachmentLists.Of(h).isOfEarlierBoot(volume) {
+	if !attachmentLists.Of(h).isAbandoned(volume) {
 		return nil
 	}
 	cluster, err := VolumeManager(h).cluster(ctx)

@@ -85,7 +85,7 @@ func runCVMCluster(ctx context.Context, h *host.Host, c agent.Call) agent.Result
 		if err := awaitView(ctx, h); err != nil {
 			return host.Failed(err)
 		}
-		releaseEarlierBoots(h)
+		releaseAbandoned(h)
 	case agent.Monitor:
 		// A node that has just joined is probed before its vold has heard of that.
 		ctx, cancel := host.Half(ctx)
@@ -96,7 +96,7 @@ func runCVMCluster(ctx context.Context, h *host.Host, c agent.Call) agent.Result
 		case err != nil:
 			return host.Failed(err)
 		}
-		releaseEarlierBoots(h)
+		releaseAbandoned(h)
 		return monitorSharedVolumes(ctx, h, c)
 	}
 	return agent.Result{}
@@ -123,7 +123,7 @@ func awaitView(ctx context.Context, h *host.Host) (last error) {
 var errNotInView = errors.New("this node is not in the view that vold has")
 
 func runCVMVolDg(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
-	group, names, v := c.Attributes["CVMDiskGroup"], strings.Fields(c.Attributes["CVMVolume"]), VolumeManager(h)
+	group, names := c.Attributes["CVMDiskGroup"], strings.Fields(c.Attributes["CVMVolume"])
 	if r, over := reachVold(ctx, h, c.Entry); over {
 		return r
 	}
@@ -145,22 +145,33 @@ func runCVMVolDg(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 			}
 		}
 	case agent.Monitor:
-		g, err := v.Shared(ctx, group)
-		if err != nil {
-			return host.Failed(err)
-		}
-		for _, name := range names {
-			attached := func(x *v1.SharedVolume) bool { return x.Name == name && x.Device != "" }
-			if !slices.ContainsFunc(g.GetVolumes(), attached) || attachmentLists.Of(h).isOfEarlierBoot(group+"/"+name) {
-				return host.Found(false, false, "")
-			}
-		}
-		return host.Found(true, false, "")
+		return monitorCVMVolDg(ctx, h, c, group, names)
 	}
 	if len(faults) > 0 {
 		return host.Failed(errors.Join(faults...))
 	}
 	return agent.Result{}
+}
+
+func monitorCVMVolDg(ctx context.Context, h *host.Host, c agent.Call, group string, names []string) agent.Result {
+	g, err := VolumeManager(h).Shared(ctx, group)
+	if err != nil {
+		return host.Failed(err)
+	}
+	online := true
+	var volumes []string
+	for _, name := range names {
+		volume := group + "/" + name
+		volumes = append(volumes, volume)
+		attached := func(x *v1.SharedVolume) bool { return x.Name == name && x.Device != "" }
+		if !slices.ContainsFunc(g.GetVolumes(), attached) || attachmentLists.Of(h).isAbandoned(volume) {
+			online = false
+		}
+	}
+	if !online && c.Stopped {
+		Abandon(h, volumes)
+	}
+	return host.Found(online, false, "")
 }
 
 // cluster as vold knows it. One that was started anew hears of it in a moment.
