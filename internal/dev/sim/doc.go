@@ -68,6 +68,7 @@
 //	N12 a copy is promoted that lacks more acknowledged writes than its replication allows, or in a generation that
 //	    was used before; no recorded holder has an acknowledged write; or a copy is called while its Leader is
 //	N13 a node says that the cluster has started, although another one has served since before that node booted
+//	N14 a parent starts on a node where guard has stopped its local child, before anything of that child runs again
 //
 // And at the end of the second phase:
 //

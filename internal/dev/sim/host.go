@@ -20,6 +20,8 @@ type host struct {
 	left  []*call             // of engines that have ended
 	// promotion has the duties of the last call that may promote the copy of the database.
 	promotion agent.Duties
+	// stoppedByGuard has the groups of which nothing has run since guard killed them.
+	stoppedByGuard map[string]bool
 }
 
 // A service is what one resource consists of on one machine.
@@ -58,7 +60,7 @@ type call struct {
 }
 
 func newHost(n *node) *host {
-	return &host{n: n, procs: map[string]*service{}, calls: map[uint64]*call{}}
+	return &host{n: n, procs: map[string]*service{}, calls: map[uint64]*call{}, stoppedByGuard: map[string]bool{}}
 }
 
 func (h *host) service(group, resource string) *service {
@@ -94,6 +96,7 @@ func (h *host) set(s *service, alive bool, why string) {
 	s.alive = alive
 	h.n.c.count("service.changed")
 	if alive {
+		delete(h.stoppedByGuard, s.group)
 		h.n.tell("%s runs (%s)", s.resource, why)
 	} else {
 		h.n.tell("%s has stopped (%s)", s.resource, why)
@@ -115,6 +118,7 @@ func (h *host) run(x agent.Call) {
 	if g := h.n.guard; x.Starts && g != nil && g.LeaseHeld(h.n.local()) && !g.Protects(x.Group) {
 		h.n.c.fail("N7", "%s of %s begins on %s, and guard would not stop it at the end of the lease", x.Entry, x.Resource, h.n.name)
 	}
+	h.checkChildren(x)
 	b := s.behaviour
 	if b.flaky > 0 && w.chance(b.flaky) {
 		b = randomBehaviour(w)

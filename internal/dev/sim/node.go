@@ -435,7 +435,10 @@ func (n *node) stopProtected(s *guard.Stop) {
 	n.c.count("lease.ended")
 	took := n.c.upTo(s.Within * 9 / 10)
 	for _, p := range s.Protected {
-		n.guardProc.post(n.c.upTo(took), func() { n.host.kill(p.GetGroup(), "by guard") })
+		n.guardProc.post(n.c.upTo(took), func() {
+			n.host.noteGuardStop(p.GetGroup())
+			n.host.kill(p.GetGroup(), "by guard")
+		})
 	}
 	n.guardProc.post(took, func() {
 		n.guard.Ended(n.local(), took)

@@ -23,9 +23,11 @@ func TestChaos(t *testing.T) {
 		w.checkIdle = true
 		w.hide(true)
 		w.desired = Desired{Incarnation: 1, MayAct: true, Groups: []Group{randomGroup(t, "g"), randomGroup(t, "h")}}
+		w.desired.Groups[1].Config.DependsOn = []*v1.GroupDependency{{Group: "g"}}
 		w.desire()
 		for range rapid.IntRange(5, 40).Draw(t, "steps") {
 			w.randomStep(t)
+			w.checkCaught(t)
 		}
 		w.mend()
 		w.checkOutlived(t)
@@ -214,7 +216,7 @@ func (w *world) randomStep(t *rapid.T) {
 		w.printf("restart")
 		w.r, w.pending, w.wake = New("n1"), nil, 0
 		for _, th := range w.things {
-			th.busy, th.told, th.opened = 0, false, false
+			th.busy, th.told, th.opened, th.caught = 0, false, false, false
 		}
 		clear(w.voided)
 		clear(w.acted) // nobody answers for those any more
@@ -257,6 +259,9 @@ func (w *world) randomStep(t *rapid.T) {
 	case "forget":
 		name := g.Config.Name
 		w.printf("remove and add %s", name)
+		for _, r := range g.Config.Resources {
+			w.thing(name, r.Name).caught = false
+		}
 		old := *g
 		w.desired.Groups = append(append([]Group{}, w.desired.Groups[:gi]...), w.desired.Groups[gi+1:]...)
 		w.desire()
@@ -304,6 +309,20 @@ func (w *world) checkOutlived(t *rapid.T) {
 			if x.outlived() && above != nil && above.settled() && above.want == v1.Want_WANT_NOTHING {
 				t.Fatalf("%s.%s waits for %s, which nobody takes offline\n%s",
 					g.Config.Name, x.name, above.name, w.trace)
+			}
+		}
+	}
+}
+
+// checkCaught is A13: a monitor has looked since guard's stop, so the report must not say that all is well.
+func (w *world) checkCaught(t *rapid.T) {
+	for _, g := range w.desired.Groups {
+		for _, r := range g.Config.Resources {
+			th, s := w.thing(g.Config.Name, r.Name), w.committed[g.Config.Name][r.Name]
+			th.caught = th.caught && r.Type == "on-off" && !r.MonitorOnly && g.Migration == nil
+			well := s.GetState() == online && isIdle(s) && s.GetAdminWait() == 0 && !s.GetUnableToOffline()
+			if th.caught && th.lookedAt && well {
+				t.Fatalf("%s.%s is reported online and idle after guard's stop\n%s", g.Config.Name, r.Name, w.trace)
 			}
 		}
 	}

@@ -177,7 +177,10 @@ func (r *Runtime) stopped(now time.Duration, name, reason string) {
 		}
 		wasFaulted, verdict := x.phase == steady && x.state == faulted && !x.uncleaned, x.verdict
 		ran := x.active()
-		x.stale = x.stale || ran
+		if ran {
+			x.stale = true
+			r.noteStop(g)
+		}
 		r.dropCall(x)
 		x.reset()
 		x.expect, x.leftover, x.restarts = offline, false, 0

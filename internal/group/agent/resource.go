@@ -73,6 +73,10 @@ type group struct {
 	voidOnline, voidOffline uint64
 	reportedIntent          uint64
 	touched, forgotten      bool
+	// stopUntold: guard has stopped it, and the cluster does not know the outcome yet. misledOrder came while that was
+	// so of a child (children.go).
+	stopUntold  bool
+	misledOrder uint64
 }
 
 // diskGroups that are online. What was committed counts before the first probe, as their daemons may have died with
@@ -301,6 +305,13 @@ func (x *resource) active() bool {
 // outlived: it is still up, a mounted file system say, though guard has stopped everything. What it rested on may be gone,
 // and its group elsewhere: it goes offline by itself (A11).
 func (x *resource) outlived() bool { return x.stale && x.probed && x.state == online && x.stoppable() }
+
+// doomed: it counts as online, but goes offline as soon as it may. Until then it may lack a probe, a lease or the thaw.
+// It is never reported as idle, or other groups would start on it (A13).
+func (x *resource) doomed() bool {
+	leaves := x.uncleaned || x.stale && x.stoppable() && !x.g.adrift()
+	return leaves && x.state == online && x.adminWait == 0 && !x.givenUp()
+}
 
 // orderedWant is what the order says of it, dependencies aside.
 func (x *resource) orderedWant() v1.Want {

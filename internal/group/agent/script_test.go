@@ -220,6 +220,7 @@ func (w *world) do(t *testing.T, d *datadriven.TestData) {
 func (w *world) stopped(reason string) {
 	for _, th := range w.things {
 		th.freed = true
+		th.caught, th.lookedAt = w.committed[th.key.group][th.key.resource].GetState() == online, false
 	}
 	w.r.Stopped(w.now, reason)
 	w.act()
@@ -389,6 +390,8 @@ func (w *world) defineGroup(t *testing.T, d *datadriven.TestData) {
 			g.VetoProgram = a.Vals[0]
 		case "frozen":
 			g.Frozen = true
+		case "depends":
+			g.Config.DependsOn = append(g.Config.DependsOn, &v1.GroupDependency{Group: a.Vals[0]})
 		case "managefaults":
 			g.Config.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE
 		case "nopropagation":

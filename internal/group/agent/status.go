@@ -206,6 +206,11 @@ func (x *resource) bareStatus(mayAct bool) status {
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
 		case x.uncleaned && x.state == faulted && x.restartable():
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE // until the group is not frozen any more: the planner leaves the fault to us
+		case x.doomed():
+			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_OFFLINE
+			if p := x.leavesAfter(); p != nil && x.settled() {
+				s.message = plain("waits for " + p.name + " to go offline")
+			}
 		case !x.settled(), x.g.Frozen:
 		case x.want == v1.Want_WANT_ONLINE && x.state == offline:
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE

@@ -77,6 +77,9 @@ type thing struct {
 	told, gone bool
 	// freed: guard has stopped it, which ended any wait for an administrator, and nothing was reported since.
 	freed bool
+	// caught: it was reported online when guard stopped everything, and in no other state since. lookedAt: a monitor has
+	// ended since.
+	caught, lookedAt bool
 	// byAdmin: an administrator has said so, and nothing has looked since.
 	byAdmin bool
 	// opened as the last call of open or close was; halfOpen: that was an open, and it was cut off.
@@ -456,6 +459,7 @@ func (w *world) set(th *thing, running bool) {
 func (w *world) checkReport(group, name string, s *v1.ResourceStatus) {
 	th := w.thing(group, name)
 	th.freed = false
+	th.caught = th.caught && s.State == online
 	if w.checkIdle && s.AdminWait == 0 && !th.byAdmin && isIdle(s) && (s.State == offline || s.State == faulted) && w.config(group, name).GetType() != "none" && !(th.told && th.gone) {
 		w.t.Errorf("%s: A4: %s is reported %s, but nothing has said so\n%s", w.now, name, s.State, w.trace)
 	}
@@ -468,6 +472,7 @@ func (w *world) checkReport(group, name string, s *v1.ResourceStatus) {
 func (w *world) complete(p completion) {
 	th := w.thing(p.call.Group, p.call.Resource)
 	th.busy = 0
+	th.lookedAt = th.lookedAt || p.call.Entry == Monitor && p.how != "cancelled"
 	var res Result
 	ok := p.how == "" || p.how == "ok"
 	switch {
