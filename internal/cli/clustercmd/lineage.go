@@ -43,7 +43,8 @@ func destroyCommand(a *kit.App) *cobra.Command {
 		Use: "destroy --yes-destroy NAME", Short: "Stop all groups and delete the cluster from all nodes",
 		Args: kit.Args(0, 0),
 		Long: `Stop all groups. Each node then deletes its keys, certificates and logs, and exits. Only
-a backup can undo this. On a node that is down, remove the state directory by hand.`,
+a backup can undo this. On a node that is down, remove the state directory by hand.
+Volumes stay on their disks, and their keys stay in volumes/ in the state directory.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
 			m, err := kit.Call(ctx, c, c.Cluster.Show, &v1.ShowClusterRequest{})
 			if err != nil {
