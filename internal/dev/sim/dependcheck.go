@@ -19,7 +19,8 @@ func (h *host) checkChildren(x agent.Call) {
 		return
 	}
 	for _, d := range h.n.engine.State().GetGroups()[x.Group].GetDependsOn() {
-		local := d.GetLocation() == v1.GroupDependency_LOCAL || d.GetLocation() == v1.GroupDependency_LOCATION_UNSPECIFIED
+		where := d.GetLocation()
+		local := where == v1.GroupDependency_LOCAL || where == v1.GroupDependency_LOCATION_UNSPECIFIED
 		if local && d.GetCategory() != v1.GroupDependency_OFFLINE && h.stoppedByGuard[d.GetGroup()] {
 			h.n.c.fail("N14", "%s of %s starts on %s, where guard has stopped its child %s",
 				x.Resource, x.Group, h.n.name, d.GetGroup())
