@@ -18,7 +18,12 @@ func (h *host) checkChildren(x agent.Call) {
 	if x.Entry != agent.Online || guard == nil || !guard.LeaseHeld(h.n.local()) {
 		return
 	}
-	for _, d := range h.n.engine.State().GetGroups()[x.Group].GetDependsOn() {
+	s := h.n.engine.State()
+	for _, d := range s.GetGroups()[x.Group].GetDependsOn() {
+		wanted := s.GetGroupStatus()[d.GetGroup()].GetNodes()[h.n.name].GetWant() == v1.Want_WANT_ONLINE
+		if d.GetRigidity() == v1.GroupDependency_SOFT && !wanted {
+			continue // a soft parent goes on without a child that has left
+		}
 		where := d.GetLocation()
 		local := where == v1.GroupDependency_LOCAL || where == v1.GroupDependency_LOCATION_UNSPECIFIED
 		if local && d.GetCategory() != v1.GroupDependency_OFFLINE && h.stoppedByGuard[d.GetGroup()] {

@@ -9,7 +9,8 @@ import (
 )
 
 // TestParentWaitsForStoppedChild: the quorum returns before the child's slow monitor has told that guard stopped it.
-// The pauses differ, so that other nodes stay and are evicted.
+// The pauses differ, so that other nodes stay and are evicted. In half of the runs n1 gets a new engine, which has not
+// seen the stop.
 func TestParentWaitsForStoppedChild(t *testing.T) {
 	for seed := uint64(1); seed <= 12; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -27,7 +28,11 @@ func TestParentWaitsForStoppedChild(t *testing.T) {
 				n.host.service("g1", "g1-b").behaviour.slow = 6 * time.Second
 			}
 			pause := time.Second + time.Duration(seed)*150*time.Millisecond
-			s.do(t, fmt.Sprintf("pause n2 for %v\npause n3 for %[1]v\nwait 60s", pause))
+			s.do(t, fmt.Sprintf("cut n1 for %v\ncut n2 for %[1]v\nwait 900ms", pause))
+			if seed%2 == 0 {
+				s.do(t, "kill engine n1")
+			}
+			s.do(t, "wait 60s")
 			if s.c.failed != nil {
 				t.Fatal(s.c.failed)
 			}

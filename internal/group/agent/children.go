@@ -1,72 +1,69 @@
 package agent
 
 import (
-	"maps"
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
-// The planner orders a parent online because its children are. After guard's stop the cluster believes that until the
-// reports have arrived, so an order from that time must not count (A13).
+// The planner orders a parent online where its children are. It knows them only by reports, which may be late, and it
+// has no part in a restart in place. So the node checks the local children itself before each start (A13).
 
-// noteStop of a group of which something ran.
-func (r *Runtime) noteStop(g *group) {
-	if !g.stopUntold {
-		g.stopUntold = true
-		r.untoldStops = append(r.untoldStops, g)
+// heldByChild: nothing of the group may start, as a local child is wanted here and is not up. The group then gets
+// another look when that changes.
+func (r *Runtime) heldByChild(g *group) bool {
+	child := r.missingChild(g)
+	if child != "" && g.awaitedChild == "" {
+		g.awaitedChild = child
+		r.parentsWaiting = append(r.parentsWaiting, g)
 	}
+	return child != ""
 }
 
-// hasUntoldChild: guard has stopped a group here that g depends on, and the cluster does not know the outcome yet.
-func (r *Runtime) hasUntoldChild(g *group) bool {
-	return slices.ContainsFunc(g.Config.GetDependsOn(), func(d *v1.GroupDependency) bool {
+// missingChild names such a child; empty: there is none. If a child is wanted elsewhere, the planner decides whether
+// its parent stays.
+func (r *Runtime) missingChild(g *group) string {
+	for _, d := range g.Config.GetDependsOn() {
 		child := r.groups[d.GetGroup()]
-		return child != nil && child.stopUntold && d.GetCategory() != v1.GroupDependency_OFFLINE
-	})
-}
-
-// voidIfMisled voids a new order that was planned while a child seemed online. The planner then judges again, as it
-// does for an order that guard's stop has voided.
-func (r *Runtime) voidIfMisled(g *group) {
-	starts := g.Want == v1.Want_WANT_ONLINE ||
-		slices.Contains(slices.Collect(maps.Values(g.ResourceWants)), v1.Want_WANT_ONLINE)
-	if !starts || !r.hasUntoldChild(g) {
-		return
-	}
-	g.voidOnline = max(g.voidOnline, g.Intent)
-	g.misledOrder = g.Intent
-	r.voided[g.Config.GetName()] = g.voidOnline
-}
-
-// withholdsOrder: the order is not reported as seen yet, or the planner would repeat it at once from the same beliefs.
-func (r *Runtime) withholdsOrder(g *group) bool {
-	return g.misledOrder == g.Intent && r.hasUntoldChild(g)
-}
-
-// noteToldStops finds the stops whose outcome the applied state has. All later orders were planned with it.
-func (r *Runtime) noteToldStops() {
-	told := false
-	r.untoldStops = slices.DeleteFunc(r.untoldStops, func(g *group) bool {
-		g.stopUntold = !g.forgotten && slices.ContainsFunc(g.resources, r.isUntold)
-		told = told || !g.stopUntold
-		return !g.stopUntold
-	})
-	if !told {
-		return
-	}
-	for _, g := range r.groups { // in any order: Take sorts them
-		if g.reportedIntent != g.Intent {
-			r.touch(g)
+		if child == nil || child == g || child.Want != v1.Want_WANT_ONLINE || !needsLocally(d) {
+			continue
+		}
+		if slices.ContainsFunc(child.resources, (*resource).isMissing) {
+			return d.GetGroup()
 		}
 	}
+	return ""
 }
 
-// isUntold: the applied state may still show the resource as it was before guard's stop.
-func (r *Runtime) isUntold(x *resource) bool {
-	if !x.managed() {
+func needsLocally(d *v1.GroupDependency) bool {
+	where := d.GetLocation()
+	local := where == v1.GroupDependency_LOCAL || where == v1.GroupDependency_LOCATION_UNSPECIFIED
+	return local && d.GetCategory() != v1.GroupDependency_OFFLINE
+}
+
+// isMissing: it belongs to its group's order, and no monitor has found it online to stay. An order that guard's stop
+// has voided still tells what belongs to it.
+func (x *resource) isMissing() bool {
+	if !x.managed() || x.persistent() || x.config.GetMonitorOnly() {
 		return false
 	}
-	now := x.status(r.actsOn(x.g))
-	return !x.heard || !now.knownAs(x.g.Known[x.name])
+	switch x.g.ResourceWants[x.name] {
+	case v1.Want_WANT_OFFLINE, v1.Want_WANT_NOTHING:
+		return false
+	}
+	return !x.settled() || x.state != online || x.doomed()
+}
+
+func (g *group) childWait() string { return "waits until group " + g.awaitedChild + " is online" }
+
+// wakeParents marks the groups whose wait for a child has ended.
+func (r *Runtime) wakeParents() {
+	r.parentsWaiting = slices.DeleteFunc(r.parentsWaiting, func(g *group) bool {
+		if r.missingChild(g) == g.awaitedChild && !g.forgotten {
+			return false
+		}
+		g.awaitedChild = ""
+		r.markAll(g)
+		return true
+	})
 }

@@ -177,10 +177,7 @@ func (r *Runtime) stopped(now time.Duration, name, reason string) {
 		}
 		wasFaulted, verdict := x.phase == steady && x.state == faulted && !x.uncleaned, x.verdict
 		ran := x.active()
-		if ran {
-			x.stale = true
-			r.noteStop(g)
-		}
+		x.stale = x.stale || ran
 		r.dropCall(x)
 		x.reset()
 		x.expect, x.leftover, x.restarts = offline, false, 0

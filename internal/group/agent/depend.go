@@ -241,6 +241,8 @@ func (x *resource) waitsFor(mayAct bool) string {
 		return "waits until all resources of the group have been probed"
 	case !mayAct:
 		return "waits for this node's lease"
+	case x.g.awaitedChild != "":
+		return x.g.childWait()
 	}
 	return ""
 }

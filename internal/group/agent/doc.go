@@ -57,6 +57,6 @@
 //	    later incarnation too, and so is what has come up on it since; what it requires is not started before
 //	A12 a resource of type Leader and the resource that it promotes never have calls under way at once, but for
 //	    close; a bid names a ballot only if its monitor began while that was open (lead.go)
-//	A13 what guard's stop has caught is not reported as online and idle before it was started again. An order starts
-//	    nothing if it came before the cluster knew that of a group on which it depends (children.go)
+//	A13 online is not called, also to restart in place, while a local child of the group is wanted here and is not up
+//	    (children.go). What guard's stop has caught is not up, nor reported as idle, before it was started again
 package agent

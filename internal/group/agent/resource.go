@@ -73,10 +73,8 @@ type group struct {
 	voidOnline, voidOffline uint64
 	reportedIntent          uint64
 	touched, forgotten      bool
-	// stopUntold: guard has stopped it, and the cluster does not know the outcome yet. misledOrder came while that was
-	// so of a child (children.go).
-	stopUntold  bool
-	misledOrder uint64
+	// awaitedChild keeps a resource of it from starting; empty: none does (children.go).
+	awaitedChild string
 }
 
 // diskGroups that are online. What was committed counts before the first probe, as their daemons may have died with

@@ -24,8 +24,8 @@ type Runtime struct {
 	stale map[key]bool
 	// unstopped ran when their incarnation ended: a node may hear of its eviction before guard has acted.
 	unstopped []key
-	// untoldStops are the groups with stopUntold.
-	untoldStops []*group
+	// parentsWaiting are the groups with an awaitedChild.
+	parentsWaiting []*group
 	// protected says what guard has been told; a group that is not in it has not been mentioned yet.
 	protected map[string]bool
 
@@ -135,11 +135,7 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	before := g.Migration.GetStep()
 	sameOrder := g.Intent == d.Intent && g.Want == d.Want && g.Frozen == d.Frozen && maps.Equal(g.ResourceWants, d.ResourceWants)
 	duties, barred, vetoProgram := g.Duties, g.Barred, g.VetoProgram
-	newOrder := g.Intent != d.Intent
 	g.Group = d
-	if newOrder {
-		r.voidIfMisled(g)
-	}
 	if !sameConfig {
 		r.configure(now, g)
 	}
@@ -461,7 +457,6 @@ func (r *Runtime) Tick(now time.Duration) {
 
 // Take returns what the caller must carry out now, and forgets it.
 func (r *Runtime) Take() Actions {
-	r.noteToldStops()
 	slices.SortFunc(r.touched, func(a, b *group) int { return strings.Compare(a.Config.GetName(), b.Config.GetName()) })
 	reports := map[*group]*statepb.GroupReport{}
 	for _, x := range r.changed {
@@ -491,7 +486,7 @@ func (r *Runtime) Take() Actions {
 		// Only once everything has been looked at is the whole report about that order: until then committed statuses may be
 		// older than the order, and the planner must not take them for its outcome.
 		intent := g.reportedIntent
-		if g.unheard == 0 && !r.withholdsOrder(g) {
+		if g.unheard == 0 {
 			intent = g.Intent
 		}
 		rep := reports[g]

@@ -234,6 +234,9 @@ func (x *resource) bareStatus(mayAct bool) status {
 		if x.restarting {
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_RESTARTING
 		}
+		if x.phase == starting && x.call == 0 && x.g.awaitedChild != "" {
+			s.message = plain(x.g.childWait())
+		}
 	case stopping, vanishing:
 		s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE
 	case cleaning, cleaned:

@@ -10,6 +10,13 @@ import (
 // settle looks at every resource that something has happened to, and at those next to it, until nothing changes any more;
 // then it has the most urgent calls begin.
 func (r *Runtime) settle(now time.Duration) {
+	r.stepDirty(now)
+	r.wakeParents()
+	r.stepDirty(now) // a start makes no child come up, so once is enough
+	r.dispatch(now)
+}
+
+func (r *Runtime) stepDirty(now time.Duration) {
 	for i := 0; i < len(r.dirty); i++ {
 		x := r.dirty[i]
 		x.inDirty = false
@@ -37,7 +44,6 @@ func (r *Runtime) settle(now time.Duration) {
 		}
 	}
 	r.dirty = r.dirty[:0]
-	r.dispatch(now)
 }
 
 // spread has everything looked at that may go another way for what has become of x.
@@ -105,7 +111,7 @@ func (r *Runtime) mayStop(x *resource) bool {
 // startsNow: a resource is to be brought online, and may be.
 func (r *Runtime) startsNow(x *resource) bool {
 	return x.settled() && x.state == offline && x.want == v1.Want_WANT_ONLINE && r.mayStart(x) &&
-		!x.unreceived()
+		!x.unreceived() && !r.heldByChild(x.g)
 }
 
 // stopsNow: a resource is to be taken offline, and may be.
@@ -251,7 +257,7 @@ func (r *Runtime) next(x *resource, now time.Duration) (EntryPoint, class) {
 	monitor := x.due <= now && x.adminWait == 0
 	switch x.phase {
 	case starting:
-		if r.mayStart(x) {
+		if r.mayStart(x) && !r.heldByChild(x.g) {
 			return Online, starts
 		}
 		return 0, 0
