@@ -8,9 +8,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
-// TestParentWaitsForStoppedChild: the quorum returns before the child's slow monitor has told that guard stopped it.
-// The pauses differ, so that other nodes stay and are evicted. In half of the runs n1 gets a new engine, which has not
-// seen the stop.
+// TestParentWaitsForStoppedChild: the lease returns before the child's slow monitor has told that guard stopped it.
+// Odd seeds lose the quorum for different times, so that other nodes stay and are evicted. With even seeds n1 gets a
+// new engine, which has not seen the stop, and restarts in place.
 func TestParentWaitsForStoppedChild(t *testing.T) {
 	for seed := uint64(1); seed <= 12; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -27,10 +27,15 @@ func TestParentWaitsForStoppedChild(t *testing.T) {
 				n.host.service("g1", "g1-a").behaviour.slow = 6 * time.Second
 				n.host.service("g1", "g1-b").behaviour.slow = 6 * time.Second
 			}
-			pause := time.Second + time.Duration(seed)*150*time.Millisecond
-			s.do(t, fmt.Sprintf("cut n1 for %v\ncut n2 for %[1]v\nwait 900ms", pause))
 			if seed%2 == 0 {
 				s.do(t, "kill engine n1")
+				for _, group := range []string{"g1", "g2"} {
+					s.c.byName["n1"].host.noteGuardStop(group)
+					s.c.byName["n1"].host.kill(group, "by guard, before the new engine's time")
+				}
+			} else {
+				outage := time.Second + time.Duration(seed)*150*time.Millisecond
+				s.do(t, fmt.Sprintf("cut n1 for %v\ncut n2 for %[1]v", outage))
 			}
 			s.do(t, "wait 60s")
 			if s.c.failed != nil {
