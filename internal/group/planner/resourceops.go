@@ -28,6 +28,7 @@ func orderResource(w *model.Instance) {
 		if on {
 			// somebody outside had taken it offline
 			maps.DeleteFunc(wants, func(r string, want v1.Want) bool { return r == name && want == model.WantNothing })
+			wants = w.WithNamed(wants, w.Position(name))
 		}
 		if !on && nothingLeft(w, wants) {
 			unwant(w, why)

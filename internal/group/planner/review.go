@@ -363,7 +363,8 @@ func takenDown(w *model.Instance, h *model.Spot) bool {
 // adjust takes offline what hangs on a fault that the group survives, and
 // brings back what a persistent resource had taken down.
 func adjust(w *model.Instance, h *model.Spot) {
-	wants, held := w.Lasting(h, h.Held())
+	unasked := w.Unasked(h)
+	wants, held := w.Lasting(h, slices.Concat(h.Held(), unasked))
 	if maps.Equal(wants, h.On.GetResourceWants()) && slices.Equal(held, h.On.GetHeldResources()) {
 		return
 	}
@@ -373,6 +374,8 @@ func adjust(w *model.Instance, h *model.Spot) {
 		why = w.FaultSentence(h, broken[0], broken[0]) + ", which does not fault the group"
 	} else if missed := w.Missed(h); len(missed) > 0 {
 		why = fmt.Sprintf("%s taken offline on %s on purpose", wereNames(w, missed), h.Node)
+	} else if len(unasked) > 0 {
+		why = "autoStart is off for " + model.List(unasked)
 	} else {
 		why = "what had faulted or gone down on " + h.Node + " is back"
 	}

@@ -382,7 +382,11 @@ func (b *bench) configure(t *testing.T, d *datadriven.TestData, group string) {
 			}
 		}
 		if g.Name == group && d.HasArg("add") {
-			g.Resources = append(g.Resources, &v1.Resource{Name: vals(d, "add")[0], Type: "any"})
+			added := &v1.Resource{Name: vals(d, "add")[0], Type: "any"}
+			if slices.Contains(vals(d, "add"), "noAutoStart") {
+				added.AutoStart = proto.Bool(false)
+			}
+			g.Resources = append(g.Resources, added)
 		}
 	}
 	b.must(&statepb.Command{Change: &statepb.Command_Configure{Configure: &statepb.Configure{BaseRevision: c.Revision,

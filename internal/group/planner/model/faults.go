@@ -165,8 +165,38 @@ func (w *Instance) DownSentence(sp *Spot, i int) string {
 
 // Exceptions returns the wants of single resources, for a node on which the
 // group is wanted online: what is held there, faulted or cut off stays offline.
-// Faulted resources are held from then on.
+// Faulted resources are held from then on. A resource without autoStart that shall run is named, or agents skip it.
 func (w *Instance) Exceptions(sp *Spot, held []string) (map[string]v1.Want, []string) {
+	wants, keep := w.keptOffline(sp, held)
+	for i := range w.Resources {
+		if w.Resources[i].Starts || w.isAsked(sp, i) {
+			wants = w.WithNamed(wants, i)
+		}
+	}
+	return wants, keep
+}
+
+// WithNamed adds a resource to the wants if it starts only by name, and is not kept offline.
+func (w *Instance) WithNamed(wants map[string]v1.Want, i int) map[string]v1.Want {
+	r := &w.Resources[i]
+	if !r.startsByName || wants[r.Name] == WantOffline {
+		return wants
+	}
+	if wants == nil {
+		wants = map[string]v1.Want{}
+	}
+	wants[r.Name] = WantOnline
+	return wants
+}
+
+// isAsked: the present order names the resource, or it runs there already.
+func (w *Instance) isAsked(sp *Spot, i int) bool {
+	_, named := sp.ResourceWants()[w.Resources[i].Name]
+	return named || w.Status(sp, i).GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE
+}
+
+// keptOffline returns the wants of what stays offline, and what is held from now on.
+func (w *Instance) keptOffline(sp *Spot, held []string) (map[string]v1.Want, []string) {
 	f := w.Faults(sp)
 	var roots, alone []int
 	var keep []string
@@ -241,6 +271,19 @@ func (w *Instance) NotStarted(sp *Spot) (held []string) {
 		}
 	}
 	return held
+}
+
+// Unasked are the resources without autoStart that are offline there, and that the order does not name. They were
+// added, or have lost their autoStart, since it was given.
+func (w *Instance) Unasked(sp *Spot) (names []string) {
+	for i := range w.Resources {
+		r, st := &w.Resources[i], w.Status(sp, i)
+		offline := st.GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE && Idle(st)
+		if !r.Starts && !r.Persistent() && !w.isAsked(sp, i) && offline {
+			names = append(names, r.Name)
+		}
+	}
+	return names
 }
 
 // Expected: the resource shall be online there when the group is.

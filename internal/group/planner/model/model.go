@@ -21,6 +21,8 @@ type Resource struct {
 	propagates bool
 	// It is brought online with the group.
 	Starts bool
+	// Its autoStart is off, so agents start it only by an order that names it.
+	startsByName bool
 	// It can move to another node while it runs.
 	Migrates bool
 	// It arrives paused, and the planner hands it over.
@@ -252,6 +254,9 @@ func (gr *Group) readResources() {
 
 // startRequired: what a resource that is brought online with the group requires is brought online, too.
 func (gr *Group) startRequired() {
+	for i := range gr.Resources {
+		gr.Resources[i].startsByName = !gr.Resources[i].Starts && !gr.Resources[i].Persistent()
+	}
 	for again := true; again; {
 		again = false
 		for i := range gr.Resources {
