@@ -229,14 +229,11 @@ func (s *site) others(not ...string) []string {
 }
 
 // outage waits for the service to come back after a fault, on another node
-// than the given one.
+// than the given one. That one may still answer a probe while the fault is made.
 func (s *site) outage(fault time.Duration, not string) Outage {
 	s.t.Helper()
-	o, err := s.prober.AwaitOutage(s.ctx, fault, 200*time.Millisecond)
+	o, err := s.prober.AwaitMove(s.ctx, fault, []string{not}, 200*time.Millisecond)
 	s.must(err)
-	if o.Node == not {
-		s.t.Errorf("after the fault %s answers again", o.Node)
-	}
 	s.t.Logf("outage %v, %d probes failed, now on %s", o.Recovery, o.Failed, o.Node)
 	return o
 }
