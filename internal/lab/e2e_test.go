@@ -232,8 +232,12 @@ func (s *site) others(not ...string) []string {
 // than the given one. That one may still answer a probe while the fault is made.
 func (s *site) outage(fault time.Duration, not string) Outage {
 	s.t.Helper()
+	faultMade := monotonic()
 	o, err := s.prober.AwaitMove(s.ctx, fault, []string{not}, 200*time.Millisecond)
 	s.must(err)
+	if first, recovered := outageOf(s.prober.Since(faultMade), faultMade); recovered && first.Node == not {
+		s.t.Errorf("after the fault %s answers again", not)
+	}
 	s.t.Logf("outage %v, %d probes failed, now on %s", o.Recovery, o.Failed, o.Node)
 	return o
 }
