@@ -87,6 +87,7 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 	c.Tables = slices.DeleteFunc(c.Tables, func(t *tablepb.Table) bool {
 		return g.unservable[string(t.Volume)] != nil && g.blockingDisk(c.Next, t.Volume) != ""
 	})
+	g.changing = true
 	err = g.m.iod.remove(ctx, c.Gone, force)
 	kept := func(id []byte) bool {
 		return layout.ByID(c.Next, id) != nil || layout.ByID(c.Next.Transfer.GetCargo(), id) != nil
@@ -103,6 +104,10 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 	}
 	if err != nil {
 		g.realign(ctx)
+	}
+	g.changing = false
+	g.changesEnded++
+	if err != nil {
 		return err
 	}
 	if changesHeaders(c) { // a disk counts for the next change only when its header agrees

@@ -70,6 +70,10 @@ type group struct {
 	starting bool
 	// returning is true while a change ends a restore, and then gives the volume its block device back.
 	returning bool
+	// changing is true while iod may have other volumes than the records, because a change is under way.
+	changing bool
+	// changesEnded grows whenever changing becomes false.
+	changesEnded uint64
 	// alignWakeups grows whenever align has a reason to run.
 	alignWakeups uint64
 	// tendWakeups grows whenever tend has a reason to look at the disks.

@@ -33,7 +33,8 @@ type observation struct {
 
 // observe asks iod for its state, to show the volumes of some groups. An iod that has just started first gets their
 // tables: V8. A volume that is starting first gets its block device, since agents mount it as soon as it is shown as
-// served.
+// served. A change that adds, ends or refreshes volumes ends first. Otherwise they would seem to have failed, and so
+// would a volume in use that is just getting its log: V9.
 func observe[G core.Observed](ctx context.Context, m *Manager, groups ...G) (s observation) {
 	caughtUp := func() bool { return m.iod.up && !slices.ContainsFunc(groups, G.AwaitsTables) }
 	for limit := min(calls.RequestOf(ctx).Until, m.Now()+calls.IodTimeout); ; {
@@ -42,11 +43,18 @@ func observe[G core.Observed](ctx context.Context, m *Manager, groups ...G) (s o
 			return observation{}
 		}
 		life := m.iod.incarnation
+		changesEnded := make([]uint64, len(groups))
+		for i, g := range groups {
+			changesEnded[i] = g.ChangesEnded()
+		}
 		var err error
 		if s.waiting, err = m.iod.waiting(ctx); err == nil {
 			s.state, err = m.iod.State(ctx)
 		}
-		early := slices.ContainsFunc(groups, func(g G) bool { return g.AwaitsDevice(s.state) })
+		early := false
+		for i, g := range groups {
+			early = early || g.AwaitsDevice(s.state) || g.AwaitsChange(s.state, changesEnded[i])
+		}
 		if err == nil && life == m.iod.incarnation && !early || m.Now() >= limit || !m.Sleep(ctx, calls.RetryFirst) {
 			return s
 		}

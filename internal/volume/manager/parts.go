@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"crypto/ed25519"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/freezing"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -90,6 +92,19 @@ func (g *group) AwaitsTables() bool {
 // AwaitsDevice implements [core.Observed].
 func (g *group) AwaitsDevice(state *iodpb.StateResponse) bool {
 	return (g.starting || g.returning) && g.lacksDevice(state) || g.awaitsKey(state)
+}
+
+// ChangesEnded implements [core.Observed].
+func (g *group) ChangesEnded() uint64 { return g.changesEnded }
+
+// AwaitsChange implements [core.Observed].
+func (g *group) AwaitsChange(state *iodpb.StateResponse, endedBefore uint64) bool {
+	overlaps := g.changing || g.changesEnded != endedBefore
+	lacks := func(v *recordpb.Volume) bool {
+		live := state.Volume(v.Id)
+		return g.runs(v) && (live == nil || records.ReplacesContent(v, live.Table))
+	}
+	return overlaps && slices.ContainsFunc(g.Config().Volumes, lacks)
 }
 
 // View implements [core.Cluster].

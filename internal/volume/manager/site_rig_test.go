@@ -75,6 +75,8 @@ type rigSite struct {
 	oldIod bool
 	// resumeLag is how much later than the records the data path has a table.
 	resumeLag time.Duration
+	// stateLag is how old the data path's state is when it arrives.
+	stateLag time.Duration
 
 	keys    *rigKeyStore
 	loop    *volsim.Loop
@@ -404,6 +406,9 @@ func (d rigIod) Call(ctx context.Context, q proto.Message) (answer proto.Message
 	}
 	if s.Until(ctx, func() bool { return done || s.path != path }); !done {
 		return nil, Unavailable.Errorf("no answer")
+	}
+	if _, isState := q.(*iodpb.StateRequest); isState && s.stateLag > 0 {
+		s.Sleep(ctx, s.stateLag)
 	}
 	if err == nil {
 		return answer, nil
