@@ -43,7 +43,7 @@
 //	V7   Every call has a time limit. What is still owed is tried again for ever, and reported.
 //	V8   A transient error is waited out: until a second before the caller's deadline, or for 5 s without one.
 //	V9   A volume is healthy only if iod serves the decided table, every plex is ACTIVE and lacks nothing, and
-//	     nothing waits for a decision. No volume is shown as failed only because a change is under way.
+//	     nothing waits for a decision. Lists wait, within V8's limit, for a change that would show a volume as failed.
 //	V10  A copy gains by proof only. It returns while iod serves its mirror without it, after its disk has taken a
 //	     write, and becomes ACTIVE when iod reports it complete. An ACTIVE copy that lacks data is RETURNING.
 //	     A map that could not be written counts again only after a running mirror has written all of it.

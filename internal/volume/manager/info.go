@@ -53,7 +53,7 @@ func observe[G core.Observed](ctx context.Context, m *Manager, groups ...G) (s o
 		}
 		early := false
 		for i, g := range groups {
-			early = early || g.AwaitsDevice(s.state) || g.AwaitsChange(s.state, changesEnded[i])
+			early = early || g.AwaitsDevice(s.state) || g.MissesChange(s.state, changesEnded[i])
 		}
 		if err == nil && life == m.iod.incarnation && !early || m.Now() >= limit || !m.Sleep(ctx, calls.RetryFirst) {
 			return s

@@ -11,24 +11,31 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
-// failures keeps listing the volumes, as monitors do, and collects what is said of those that are shown as failed.
-func (s *rigSite) failures() map[string]bool {
-	seen := map[string]bool{}
+// A watcher keeps listing the volumes, as monitors do.
+type watcher struct {
+	lists int
+	// failures has what was said of the volumes that were shown as failed, and the errors of lists.
+	failures map[string]bool
+}
+
+func (s *rigSite) watchVolumes() *watcher {
+	w := &watcher{failures: map[string]bool{}}
 	s.Go(func() {
 		for s.Sleep(context.Background(), 70*time.Millisecond) {
 			answer, err := s.m.Do(context.Background(), Caller{}, &v1.ListVolumesRequest{})
 			if err != nil {
-				seen[err.Error()] = true
+				w.failures[err.Error()] = true
 				continue
 			}
+			w.lists++
 			for _, v := range answer.(*v1.ListVolumesResponse).Volumes {
 				if v.State == v1.VolumeState_VOLUME_STATE_FAILED {
-					seen[fmt.Sprint(v.Name, v.Conditions)] = true
+					w.failures[fmt.Sprint(v.Name, v.Conditions)] = true
 				}
 			}
 		}
 	})
-	return seen
+	return w
 }
 
 // A cluster moves a service whose volume is shown as failed, however short that is.
@@ -69,14 +76,18 @@ func TestEverydayChangesShowNoFailure(t *testing.T) {
 			east.furnish()
 			east.do(&v1.AttachVolumeRequest{Volume: "data/db"})
 			slowDown(east)
-			seen := east.failures()
+			w := east.watchVolumes()
 			for _, q := range changes {
+				w.lists = 0
+				clear(w.failures)
 				east.do(q)
 				c.runFor(15*time.Second, nil)
-				for what := range seen {
+				for what := range w.failures {
 					t.Errorf("%T: %s", q, what)
 				}
-				clear(seen)
+				if w.lists < 50 { // about 85 if none has to wait
+					t.Errorf("%T: only %d lists were answered in 15 s", q, w.lists)
+				}
 			}
 		})
 	}

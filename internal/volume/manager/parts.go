@@ -97,8 +97,8 @@ func (g *group) AwaitsDevice(state *iodpb.StateResponse) bool {
 // ChangesEnded implements [core.Observed].
 func (g *group) ChangesEnded() uint64 { return g.changesEnded }
 
-// AwaitsChange implements [core.Observed].
-func (g *group) AwaitsChange(state *iodpb.StateResponse, endedBefore uint64) bool {
+// MissesChange implements [core.Observed].
+func (g *group) MissesChange(state *iodpb.StateResponse, endedBefore uint64) bool {
 	overlaps := g.changing || g.changesEnded != endedBefore
 	lacks := func(v *recordpb.Volume) bool {
 		live := state.Volume(v.Id)

@@ -127,9 +127,9 @@ type Observed interface {
 	AwaitsTables() bool
 	// AwaitsDevice reports whether a volume that is starting has yet to get its block device.
 	AwaitsDevice(state *iodpb.StateResponse) bool
-	// ChangesEnded counts the changes that have ended, for AwaitsChange.
+	// ChangesEnded counts the changes that have ended, for MissesChange.
 	ChangesEnded() uint64
-	// AwaitsChange reports whether a state lacks a volume or its new content, and a change may be the reason.
+	// MissesChange reports whether a state lacks a volume or its new content, and a change may be the reason.
 	// endedBefore is what ChangesEnded was before iod was asked.
-	AwaitsChange(state *iodpb.StateResponse, endedBefore uint64) bool
+	MissesChange(state *iodpb.StateResponse, endedBefore uint64) bool
 }
