@@ -162,6 +162,9 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 	switch decided, _ := layout.Table(c, v); { // it was checked before it was decided
 	case g.LostToCut(c, v):
 		j.Say("%s", records.CutAdvice(c, v))
+	case v.Snapshot.GetPhase() == layout.BreakingOff: // it can't be started yet, and nothing is wrong
+		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
+		j.Say("it is being broken off its source")
 	case !records.Startable(v):
 		j.Say("no complete copy is left; bring its disks back, or %s", records.LastResort(c, v))
 	case v.Stopped:

@@ -57,6 +57,11 @@ func TestEverydayChangesShowNoFailure(t *testing.T) {
 		&v1.DissociateSnapshotsRequest{Group: "data", Snapshots: snapshots},
 		&v1.DeleteVolumeRequest{Volume: "data/db.s"},
 		&v1.AddMirrorRequest{Volume: "data/db"},
+		&v1.AddMirrorRequest{Volume: "data/db"},
+		snapshotOf("mirror"),
+		&v1.ReattachSnapshotsRequest{Group: "data", Snapshots: snapshots},
+		snapshotOf("mirror"),
+		&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: snapshots},
 		&v1.RemoveMirrorRequest{Volume: "data/db", Plex: 1},
 		&v1.RelayoutRequest{Volume: "data/db", Rules: &v1.VolumeRules{Layout: "stripe", Columns: 2}},
 		replicating(&v1.NewSecondary{}),
@@ -71,7 +76,7 @@ func TestEverydayChangesShowNoFailure(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCountry(t)
-			east := c.site("east", false, 2)
+			east := c.site("east", false, 3)
 			east.pair(c.site("west", false, 2))
 			east.furnish()
 			east.do(&v1.AttachVolumeRequest{Volume: "data/db"})
