@@ -51,6 +51,8 @@ type cluster struct {
 	orphans map[ondisk.ID]time.Duration
 	// claiming are the orphans that this node is importing.
 	claiming map[ondisk.ID]bool
+	// handingOver counts, by group, the commands that are giving it to another node.
+	handingOver map[ondisk.ID]int
 	// closing counts, by volume, the commands that are removing its device here.
 	closing map[string]int
 	// detaching counts, by volume, the commands that have removed it here and are informing its master.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -257,66 +256,6 @@ func (s groupService) Destroy(
 	}
 	o := session.DeportOptions{Cause: s.causeRecord(records.ByCaller(ctx, "dg destroy "+q.Name)), Destroy: true}
 	return &v1.DestroyDiskGroupResponse{}, g.release(ctx, false, o)
-}
-
-// SetMaster gives a group back here and has another node import it. Who uses its volumes waits meanwhile.
-func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v1.SetMasterResponse, error) {
-	g, err := s.group(q.Group)
-	if err != nil {
-		return nil, err
-	}
-	name := g.Config().Name
-	to := core.MemberOf(s.cluster.view, q.Node)
-	switch {
-	case !g.Shared():
-		return nil, refused("disk group %s belongs to this machine alone", name)
-	case to == nil:
-		return nil, calls.Transient(refused("node %q is not a member of the cluster: holdfast volume cluster show",
-			q.Node))
-	case to.Node == s.cluster.Node():
-		return &v1.SetMasterResponse{}, nil
-	}
-	if err := g.checkUnlocksAt(ctx, to.Node); err != nil {
-		return nil, err
-	}
-	if err := g.handOver(ctx, records.ByCaller(ctx, "dg master "+name+" --to "+to.Node)); err != nil {
-		return nil, err
-	}
-	takeOver := &v1.ImportDiskGroupRequest{Group: g.ID().String(), Shared: true}
-	_, err = s.cluster.Forward(ctx, to, takeOver, calls.ForwardTimeout)
-	if err == nil {
-		return &v1.SetMasterResponse{}, nil
-	}
-	text := fmt.Sprintf("node %s could not import disk group %s: %v", to.Node, name, err)
-	given := &recordpb.Lock{Epoch: g.Config().Epoch}
-	if s.importShared(s.life, g.ID(), given, records.ByVold("node "+to.Node+" could not import it")) == nil {
-		text += "; this node has it again"
-	}
-	if calls.IsTransient(err) {
-		return nil, calls.Transient(refused("%s", text))
-	}
-	return nil, refused("%s", text)
-}
-
-// handOver releases a group although other nodes use its volumes: they go on with the next master.
-func (g *group) handOver(ctx context.Context, why records.Cause) error {
-	m := g.m
-	defer m.Lock(&m.admin)()
-	defer m.Lock(&g.change)()
-	state, err := m.iod.State(ctx)
-	for _, v := range g.Config().Volumes {
-		if err == nil && g.life.Err() == nil {
-			err = m.iod.unexport(ctx, v.Id, exportAt(state, v.Id, lentAddress), true)
-		}
-	}
-	if err != nil {
-		g.realign(ctx)
-		return err
-	}
-	if err = g.release(ctx, false, session.DeportOptions{Cause: m.causeRecord(why)}); KindOf(err) == Lost {
-		return calls.Transient(err) // a disk has failed just now, and the volumes are served here again
-	}
-	return err
 }
 
 // sideOf a disk that is given by its name or identity.

@@ -205,7 +205,7 @@ func (c *cluster) claimMaster(g *session.SharedGroup) {
 	case turn >= 0 && g.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD:
 		turn++ // it is being handed over, and its next master is on its way
 	}
-	if turn < 0 || !c.view.Lease {
+	if turn < 0 || !c.view.Lease || c.handingOver[g.ID] > 0 {
 		delete(c.orphans, g.ID)
 		return
 	}

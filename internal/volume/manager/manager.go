@@ -77,7 +77,7 @@ func New(life context.Context, c Config) *Manager {
 	m.devices = deviceWork{preferred: map[string]string{}}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
-		closing: map[string]int{}, detaching: map[string]int{},
+		handingOver: map[ondisk.ID]int{}, closing: map[string]int{}, detaching: map[string]int{},
 	}
 	m.addParts()
 	m.set = session.New(session.Options{

@@ -10,6 +10,7 @@
 //
 //	volume-iod N for D     the data path is killed, and restarts after so long
 //	volume-vold N for D    vold is
+//	volume-stall N for D   vold does not get the processor, and goes on after so long
 //	volume-disk N for D    reads and writes of the node's disk fail
 //	volume-refuse N for D  only writes fail
 //	volume-hang N for D    the disk does not answer, and does later what it was asked for
@@ -20,6 +21,7 @@
 //	volume-reset N         all connections of the data path break
 //	volume-views N for D   after so long clusterd briefly shows the view and the record of now again
 //	volume-master N        a person hands the group over to the node
+//	volume-give N          the same, with the command typed at the master
 //	volume-agent N         an agent imports the group there
 //	volume-relayout N      a person gives the volume any other layout
 //	volume-reverse N       a person turns that around

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -33,6 +34,10 @@ func (w *world) Do(line string) (err error) {
 		}
 		h.away++
 		w.m.After(length, func() { h.away--; w.m.On(h.i, 0, h.start) })
+	case "volume-stall":
+		if h.vold != nil {
+			h.vold.stalledUntil = w.time() + length
+		}
 	case "volume-reset":
 		if h.iod != nil {
 			for _, e := range h.iod.ends {
@@ -46,12 +51,9 @@ func (w *world) Do(line string) (err error) {
 	case "volume-agent":
 		return h.ask((*vold).online)
 	case "volume-master":
-		return h.ask(func(v *vold) {
-			from := w.server
-			if _, err := v.command(&v1.SetMasterRequest{Group: groupName, Node: node}); err == nil && from != h {
-				w.m.Count("handed")
-			}
-		})
+		return h.ask(func(v *vold) { v.handOver(h) })
+	case "volume-give":
+		return cmp.Or(w.server, h).ask(func(v *vold) { v.handOver(h) })
 	case "volume-relayout":
 		return h.ask((*vold).relayout)
 	case "volume-reverse":

@@ -56,6 +56,14 @@ func (v *vold) online() {
 	}
 }
 
+// handOver is a person's command, at this node, to make a node the master.
+func (v *vold) handOver(to *host) {
+	from := v.w.server
+	if _, err := v.command(&v1.SetMasterRequest{Group: groupName, Node: to.name}); err == nil && from != to {
+		v.w.m.Count("handed")
+	}
+}
+
 // administrator looks at the volume where it is served. The only thing that a person may have to do is to attach the
 // copy on a disk that has really failed: V6.
 func (v *vold) administrator() {

@@ -27,6 +27,8 @@ type vold struct {
 	manager *manager.Manager
 	over    bool
 	cancel  func() // the next turn
+	// stalledUntil is the time before which it gets no turn.
+	stalledUntil time.Duration
 	// view that it has got last; nil: it has no connection to clusterd. admitted are the nodes that it lets in.
 	view, admitted *v1.ClusterView
 	// device that it has seen last.
@@ -75,7 +77,11 @@ func (v *vold) later(after time.Duration, do func()) {
 
 func (v *vold) turn() {
 	v.cancel()
-	v.cancel = v.w.m.On(v.i, v.Run()-v.w.time(), v.turn) // a manager always has a timer
+	next := v.stalledUntil
+	if next <= v.w.time() {
+		next = v.Run() // a manager always has a timer
+	}
+	v.cancel = v.w.m.On(v.i, next-v.w.time(), v.turn)
 }
 
 // killVold ends the process, if it runs.
@@ -119,9 +125,13 @@ func await[T any](ctx context.Context, v *vold, request func(answer func(T, erro
 // story implements [session.Log].
 type story struct{ *host }
 
-func (s story) Info(text string, args ...any)  { s.tell("vold: %s %v", text, args) }
-func (s story) Warn(text string, args ...any)  { s.Info(text, args...) }
-func (s story) Error(text string, args ...any) { s.Info(text, args...) }
+func (s story) Info(text string, args ...any) { s.tell("vold: %s %v", text, args) }
+func (s story) Warn(text string, args ...any) { s.Info(text, args...) }
+
+func (s story) Error(text string, args ...any) {
+	s.w.m.Count("logged error")
+	s.Info(text, args...)
+}
 
 // state as clusterd shows it to vold; nil: it does not run.
 func (h *host) state() *pb.State {

@@ -57,25 +57,34 @@ func TestOverlaps(t *testing.T) { tell(t, overlaps, true) }
 func tell(t *testing.T, scenarios []scenario, checksums bool) {
 	for _, x := range scenarios {
 		for seed := range uint64(10) {
-			o := Options{Shared: x.shared, Copies: x.copies, Checksums: checksums}
-			o.Options = sim.Options{Seed: seed + 1, Nodes: x.nodes, Links: 1, Peerinact: time.Second, DiskSync: time.Millisecond, Chaos: 24 * time.Second}
-			for line := range strings.SplitSeq(x.schedule, "; ") {
-				at, fault, _ := strings.Cut(line, " ")
-				when, err := time.ParseDuration(at)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if at[0] == '+' { // after the last one
-					when += o.Schedule[len(o.Schedule)-1].At
-				}
-				o.Schedule = append(o.Schedule, sim.Fault{At: when, Line: fault})
-			}
+			o := x.options(t, seed+1)
+			o.Checksums = checksums
 			if r := Run(o, nil); r.Failure != nil {
 				t.Errorf("%s, seed %d: %s", x.name, seed+1, r.Report())
 				break
 			}
 		}
 	}
+}
+
+func (x scenario) options(t *testing.T, seed uint64) Options {
+	o := Options{Shared: x.shared, Copies: x.copies}
+	o.Options = sim.Options{
+		Seed: seed, Nodes: x.nodes, Links: 1, Peerinact: time.Second, DiskSync: time.Millisecond,
+		Chaos: 24 * time.Second,
+	}
+	for line := range strings.SplitSeq(x.schedule, "; ") {
+		at, fault, _ := strings.Cut(line, " ")
+		when, err := time.ParseDuration(at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at[0] == '+' { // after the last one
+			when += o.Schedule[len(o.Schedule)-1].At
+		}
+		o.Schedule = append(o.Schedule, sim.Fault{At: when, Line: fault})
+	}
+	return o
 }
 
 // TestSeeds runs the same seeds each time; make explore has fresh ones.
