@@ -299,7 +299,7 @@ func machineSuites() []suite {
 		},
 		{
 			name: "vm-gfs2", area: "fs", about: "GFS2 on Linux 6.1 and 6.12 in QEMU, from Debian 12's packages",
-			needs: forSystem, machines: []string{"gfs2"},
+			needs: slices.Concat(forSystem, forWholeSystems), machines: []string{"gfs2"},
 		},
 	}
 }

@@ -14,7 +14,7 @@ import (
 // The recipe cfs-nfs, with Linux 6.1 on n1 and 6.12 on n2. The client is on n2, and the export begins on n1.
 
 var cfsNFSMachine = machine{
-	name: "cfs-nfs", direct: testCFSNFS, slow: true,
+	name: "cfs-nfs", direct: testCFSNFS, slowdown: 5,
 	modules:  slices.Concat(nfsMachine.modules, []string{"fuse", "xfs", "loop"}),
 	packages: nfsMachine.packages, files: nfsMachine.files,
 	programs: []string{"mkfs.xfs"},

@@ -20,9 +20,6 @@ import (
 // stepLimit is for each command and each wait of a directed machine.
 const stepLimit = 3 * time.Minute
 
-// slowdown of slow clocks.
-const slowdown = 5
-
 // A directed machine runs vmshell, and the test runs outside. Its methods end the test by a panic with a failure.
 type directed struct {
 	ctx     context.Context
@@ -30,8 +27,8 @@ type directed struct {
 	args    []string
 	socket  string
 	verbose bool
-	// slow: its clocks are.
-	slow bool
+	// slowdown of its clocks; 0: they keep the real pace.
+	slowdown int
 
 	qemu  *exec.Cmd
 	port  net.Conn
@@ -63,10 +60,7 @@ func (d *directed) must(err error) {
 
 // wall returns how long a time of the machine lasts outside.
 func (d *directed) wall(inside time.Duration) time.Duration {
-	if d.slow {
-		return slowdown * inside
-	}
-	return inside
+	return time.Duration(max(d.slowdown, 1)) * inside
 }
 
 // powerOn returns before the machine has booted.
@@ -77,9 +71,9 @@ func (d *directed) powerOn() {
 	d.qemu = exec.CommandContext(d.ctx, qemu, append(slices.Clone(d.args),
 		"-device", "virtio-serial-pci", "-chardev", "socket,id=shell,path="+d.socket,
 		"-device", "virtserialport,chardev=shell")...)
-	if d.slow {
+	if d.slowdown > 0 {
 		d.qemu.Env = append(d.qemu.Environ(), "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1",
-			fmt.Sprint("FAKETIME=+0 x", 1.0/slowdown))
+			fmt.Sprint("FAKETIME=+0 x", 1/float64(d.slowdown)))
 	}
 	console, err := d.qemu.StdoutPipe()
 	d.must(err)

@@ -15,6 +15,7 @@ const secondKernel = "linux-image-6.12-amd64"
 
 var gfs2Machine = machine{
 	name: "gfs2", direct: testGFS2,
+	slowdown: 2, // no more: its faults wait for many timers
 	modules: []string{
 		"crc32c_generic", "virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4", "nbd", "dlm", "gfs2",
 	},

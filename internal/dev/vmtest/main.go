@@ -47,8 +47,9 @@ type machine struct {
 	benchmark bool
 	// It needs a kernel that is newer than that of Debian's release.
 	recent bool
-	// The clocks of its pair are slow. At the real pace, emulation can't keep the timers of its daemons.
-	slow bool
+	// The clocks of its pair are so many times slower. At the real pace, emulation can't keep the timers of its
+	// daemons.
+	slowdown int
 	// Its daemons keep their real timers. Beside another machine, the mere start of a process can outlast them.
 	alone bool
 	// Further arguments of qemu.

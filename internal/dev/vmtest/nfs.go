@@ -13,7 +13,7 @@ import (
 // The recipe nfs needs a kernel with an NFS server. The client is on n2, and the service begins on n1.
 
 var nfsMachine = machine{
-	name: "nfs", direct: testNFS, slow: true,
+	name: "nfs", direct: testNFS, slowdown: 5,
 	modules: []string{
 		"crc32c_generic", "virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4", "nbd", "nfsd", "nfsv4",
 	},

@@ -118,7 +118,7 @@ func (m *machine) pairNode(ctx context.Context, number int, k *bootimage.Kernel,
 			"-drive", fmt.Sprintf("if=none,id=d%d,format=raw,cache=unsafe,file.locking=off,file=%s", i, disk),
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=d%d,share-rw=on", i))
 	}
-	return &directed{ctx: ctx, name: name, args: args, socket: file("shell"), slow: m.slow}, err
+	return &directed{ctx: ctx, name: name, args: args, socket: file("shell"), slowdown: m.slowdown}, err
 }
 
 // wiredMachine returns QEMU's arguments for the first or the second of two machines on one wire.
