@@ -318,7 +318,8 @@ func killNode(n1, n2 *directed) {
 	began := time.Now()
 	n2.powerOff()
 	f.awaitRecovery(onVolume)
-	fmt.Printf("     the volume's GFS2 worked again after %v\n", time.Since(began).Round(100*time.Millisecond))
+	fmt.Printf("     the volume's GFS2 worked again after %v by the host's clock\n",
+		time.Since(began).Round(100*time.Millisecond))
 	n1.run("dmesg | grep gfs2", "Replayed")
 	f.requireWait()
 	f.confirmDown()
@@ -334,7 +335,8 @@ func pauseNode(n1, n2 *directed) {
 	began := time.Now()
 	n1.must(n1.qemu.Process.Signal(syscall.SIGSTOP))
 	f.awaitRecovery(onVolume)
-	fmt.Printf("     the volume's GFS2 worked again after %v\n", time.Since(began).Round(100*time.Millisecond))
+	fmt.Printf("     the volume's GFS2 worked again after %v by the host's clock\n",
+		time.Since(began).Round(100*time.Millisecond))
 	f.requireWait()
 	n1.must(n1.qemu.Process.Signal(syscall.SIGCONT))
 	f.awaitReset("resetting this machine for GFS2|GFS2: .*panic requested")
