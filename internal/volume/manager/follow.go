@@ -222,9 +222,13 @@ func (c *cluster) claimMaster(g *session.SharedGroup) {
 		return
 	}
 	c.claiming[g.ID] = true
+	why := "the node that had it has left the cluster"
+	if g.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD {
+		why = "it is in use, and has no master"
+	}
 	m.Go(func() {
 		// This may have to wait, for another import or a slow disk: by then somebody else may have had a turn.
-		err := m.importShared(m.life, g.ID, g.Lock, records.ByVold("the node that had it has left the cluster"))
+		err := m.importShared(m.life, g.ID, g.Lock, records.ByVold(why))
 		if m.warnOnce(err, "a shared disk group has no master yet", "group", g.Config.Name) != nil {
 			m.Sleep(m.life, calls.RetryMost)
 		}

@@ -47,15 +47,33 @@ func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v
 	if err == nil {
 		return &v1.SetMasterResponse{}, nil
 	}
-	text := fmt.Sprintf("node %s could not import disk group %s: %v", to.Node, name, err)
+	return nil, s.takeBack(g, to.Node, err)
+}
+
+// takeBack imports a group again whose next master has not confirmed its import. The error says who has the group now.
+func (s groupService) takeBack(g *group, next string, failure error) error {
+	name := g.Config().Name
+	text := fmt.Sprintf("node %s could not import disk group %s: %v", next, name, failure)
 	given := &recordpb.Lock{Epoch: g.Config().Epoch}
-	if s.importShared(s.life, g.ID(), given, records.ByVold("node "+to.Node+" could not import it")) == nil {
+	err := s.importShared(s.life, g.ID(), given, records.ByVold("node "+next+" could not import it"))
+	if err == nil {
 		text += "; this node has it again"
+	} else {
+		shared, _ := s.cluster.sharedGroup(s.life, g.ID().String()) // without the record no master is named
+		switch master := s.cluster.OtherMaster(shared).GetNode(); master {
+		case "":
+		case next:
+			text = fmt.Sprintf("node %s has taken disk group %s, and has not confirmed that it serves it. If its "+
+				"vold hangs, the volumes wait until that is restarted", next, name)
+			return &Error{Kind: Unavailable, Message: text, Unanswered: true}
+		default:
+			text += "; node " + master + " has it now"
+		}
 	}
-	if calls.IsTransient(err) {
-		return nil, calls.Transient(refused("%s", text))
+	if calls.IsTransient(failure) {
+		return calls.Transient(refused("%s", text))
 	}
-	return nil, refused("%s", text)
+	return refused("%s", text)
 }
 
 // handOver releases a group although other nodes use its volumes: they go on with the next master.

@@ -37,3 +37,29 @@ func TestHandOverToASlowNode(t *testing.T) {
 		}
 	}
 }
+
+// TestNextMasterStallsInItsImport: once the next master has the lock, the group stays there. The command must not say
+// that it has not moved.
+func TestNextMasterStallsInItsImport(t *testing.T) {
+	undecided := 0
+	for delay := 5 * time.Millisecond; delay <= 80*time.Millisecond; delay += 5 * time.Millisecond {
+		stalls := scenario{
+			shared: true, nodes: 2, copies: 2,
+			schedule: fmt.Sprintf("6s volume-give n2; +%v volume-stall n2 for 30s", delay),
+		}
+		o := stalls.options(t, 1)
+		o.Points = 1
+		o.Chaos = 40 * time.Second
+		r := Run(o, nil)
+		if r.Failure != nil {
+			t.Errorf("stall after %v: %s", delay, r.Report())
+		}
+		if r.Cover["refused, and handed"] > 0 {
+			t.Errorf("stall after %v: the command is refused, and the group has moved", delay)
+		}
+		undecided += r.Cover["perhaps handed"]
+	}
+	if undecided == 0 {
+		t.Error("no stall has hit the import after its lock")
+	}
+}

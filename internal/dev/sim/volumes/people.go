@@ -59,8 +59,15 @@ func (v *vold) online() {
 // handOver is a person's command, at this node, to make a node the master.
 func (v *vold) handOver(to *host) {
 	from := v.w.server
-	if _, err := v.command(&v1.SetMasterRequest{Group: groupName, Node: to.name}); err == nil && from != to {
+	_, err := v.command(&v1.SetMasterRequest{Group: groupName, Node: to.name})
+	switch {
+	case from == to:
+	case err == nil:
 		v.w.m.Count("handed")
+	case manager.KindOf(err) == manager.Unavailable:
+		v.w.m.Count("perhaps handed")
+	case v.w.newest() != nil && v.w.newest().Lock.GetHostName() == to.name:
+		v.w.m.Count("refused, and handed")
 	}
 }
 
